@@ -69,6 +69,10 @@ func (r *Reconciler) requestBase(ctx context.Context, e *observedEtcd) error {
 		return nil
 	}
 
+	if awaits, err := r.awaitsData(ctx, e.key); err != nil || awaits {
+		return err
+	}
+
 	var jobs backupsv1alpha1.BackupJobList
 	if err := r.List(ctx, &jobs, client.InNamespace(e.key.Namespace)); err != nil {
 		return fmt.Errorf("list BackupJobs: %w", err)

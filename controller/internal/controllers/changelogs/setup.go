@@ -60,6 +60,10 @@ func (r *Reconciler) setupMain(mgr ctrl.Manager, guard deps.Guard) error {
 		Watches(etcdv1alpha2.WholeCluster(), byEtcd, editedOrReplaced()).
 		Watches(&backupsv1alpha1.BackupClass{}, etcdsWithPlans, specChanged).
 		Watches(&strategyv1alpha1.Etcd{}, etcdsWithPlans, specChanged)
+	if r.Kamaji {
+		ended := builder.WithPredicates(enqueue.OnUpdateOrDelete(enqueue.Update(holdEnded)))
+		b.Watches(&kamajiv1alpha1.TenantControlPlane{}, handler.EnqueueRequestsFromMapFunc(requestForOwnEtcd), ended)
+	}
 	options := controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}
 	return ratelimit.Complete(b, options, r, guard)
 }

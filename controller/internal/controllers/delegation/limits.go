@@ -30,10 +30,11 @@ const (
 )
 
 // isQueued reports whether an older job of the same namespace still waits for its delegate, which is the etcd's
-// RestoreJob. The job then waits, so that only one job of each tenant competes for an etcd.
+// RestoreJob. The job then waits, so that only one job of each tenant competes for an etcd. A job that recreates an
+// application does not count, because it waits for an etcd of its own.
 func (r *restoreJobs) isQueued(ctx context.Context, job *backupsv1alpha1.RestoreJob) bool {
 	isAhead := func(other *backupsv1alpha1.RestoreJob) bool {
-		return isOlder(other, job) && awaitsDelegate(other)
+		return isOlder(other, job) && awaitsDelegate(other) && !isRebuilding(other)
 	}
 	ahead := enqueue.Matching(ctx, r, &backupsv1alpha1.RestoreJobList{}, isAhead, client.InNamespace(job.Namespace))
 	return len(ahead) > 0

@@ -60,6 +60,13 @@ func optionsOf(job *backupsv1alpha1.RestoreJob) (restoreOptions, error) {
 	return options, nil
 }
 
+// with returns a copy of the options that has one more.
+func (o restoreOptions) with(name string, value any) restoreOptions {
+	extended := maps.Clone(o)
+	extended[name] = value
+	return extended
+}
+
 // text returns the value of an option as text, or "" if it is not set.
 func (o restoreOptions) text(name string) string {
 	if o[name] == nil {
@@ -154,7 +161,13 @@ func newDelegate(
 	if err != nil {
 		return nil, err
 	}
+	return delegateFrom(job, app, options, startBackup)
+}
 
+// delegateFrom returns the delegate that restores a control plane from the named Backup of the etcd.
+func delegateFrom(
+	job *backupsv1alpha1.RestoreJob, app application, options restoreOptions, startBackup string,
+) (*backupsv1alpha1.RestoreJob, error) {
 	options[joboptions.ControlPlane] = kamaji.QualifiedName(app.controlPlane)
 	options[joboptions.ControlPlaneUID] = app.controlPlane.UID
 	encodedOptions, err := json.Marshal(options)
@@ -163,7 +176,7 @@ func newDelegate(
 	}
 
 	requester := client.ObjectKeyFromObject(job).String()
-	target := reference.Spec.ApplicationRef
+	target := applicationRef(backupsv1alpha1.KubernetesApplicationKind, app.Name)
 	if app.etcd.Namespace != job.Namespace {
 		// Cozystack would otherwise refuse the restores of the ancestor's own application of that name meanwhile.
 		target.Name = backupsv1alpha1.DelegateName(requester)

@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=restorejobs,verbs=get;list;watch;create;patch;delete
@@ -35,6 +36,8 @@ type restoreContext struct {
 	view delegateView
 	// delegateToCreate is the delegate for a requester that has none.
 	delegateToCreate *backupsv1alpha1.RestoreJob
+	// rebuild is nil unless the job's Backup is of a deleted control plane.
+	rebuild *rebuild
 	// safetyReference is the name of the application's safety Backup, once copyResult has created it.
 	safetyReference string
 	// undo is the application's way to undo the restore, once copyResult has read the delegate's report.
@@ -53,6 +56,7 @@ func newRestoreJobs(c *Controllers) *restoreJobs {
 		OnObserveError:  retryRestore,
 		ObserveDeadline: func(job *backupsv1alpha1.RestoreJob, _ restoreState) time.Time { return queueEnd(job) },
 		Abandon:         abandonRestore,
+		OnActionError:   onRestoreActionError,
 		RetryForever:    true,
 		// Only the status of a job in progress is written, even after an error.
 		Ended:        func(s restoreState) bool { return !s.inProgress() },
@@ -132,7 +136,7 @@ func conditionsOf(job *backupsv1alpha1.RestoreJob) status.Conditions {
 // updateRestoreStatus sets the conditions that come from the delegate.
 func updateRestoreStatus(
 	job *backupsv1alpha1.RestoreJob,
-	_ restoreState,
+	s restoreState,
 	rc *restoreContext,
 	d restoreDecision,
 	conditions status.Conditions,
@@ -148,6 +152,7 @@ func updateRestoreStatus(
 			backupsv1alpha1.ReasonSafetySnapshotStored,
 			"Backup %q holds the safety snapshot", rc.safetyReference)
 	}
+	setRecreated(s, d, conditions)
 	startWithEnd(restoreStatusFields(job), d.Verb)
 
 	// Another client may have written a final phase while the restore continues, and the state machine would keep that
@@ -158,15 +163,18 @@ func updateRestoreStatus(
 }
 
 // restoreMessage returns the message of a job's status. It keeps the error of an action out of it.
-func restoreMessage(_ restoreState, rc *restoreContext, d restoreDecision) string {
+func restoreMessage(s restoreState, rc *restoreContext, d restoreDecision) string {
 	if d.Err != nil {
 		return retryMessage
 	}
+	message := d.Message
 	if d.Detail == fromDelegateResult {
-		message := rc.view.resultMessage(d.Reason, rc.view.delegate.Status.Message)
-		return rc.undo.AppendTo(message, rc.job.Namespace, status.MaxMessage)
+		message = rc.view.resultMessage(d.Reason, rc.view.delegate.Status.Message)
 	}
-	return d.Message
+	if s.rebuild.stopped && d.Verb == statemachine.Fail {
+		message = text.Truncate(message, status.MaxMessage-len(staysStoppedNote)) + staysStoppedNote
+	}
+	return rc.undo.AppendTo(message, rc.job.Namespace, status.MaxMessage)
 }
 
 // retryRestore reports a read error in the status of a job in progress, without the error's text. For any other job

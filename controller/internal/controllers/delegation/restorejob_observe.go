@@ -51,6 +51,8 @@ type restoreState struct {
 	etcdBusy bool
 	// otherRestore describes a restore of Cozystack's that such a job has to wait for.
 	otherRestore string
+
+	rebuild rebuildState
 }
 
 // restoreDelegateState is the observed state of a requester's delegate.
@@ -110,7 +112,7 @@ func (rc *restoreContext) observeDelegate(ctx context.Context, s *restoreState) 
 	if delegate != nil {
 		rc.view = newDelegateView(rc.job, delegate)
 		s.delegate = restoreDelegateStateOf(rc.view)
-		return nil
+		return rc.observeRebuildDelegate(ctx, s, delegate)
 	}
 
 	s.hasNoDelegate = true
@@ -154,6 +156,13 @@ func (rc *restoreContext) prepareDelegate(ctx context.Context, s *restoreState) 
 	if err := validateRestore(rc.job, reference); err != nil {
 		return err
 	}
+	if rc.rebuild, err = rc.findRebuild(ctx, reference); err != nil {
+		return err
+	}
+	if rc.rebuild != nil {
+		return rc.observeRebuild(ctx, s, options, reference)
+	}
+
 	app, err := rc.resolveApplication(ctx, rc.job.Namespace, reference.Spec.ApplicationRef.Name)
 	if err != nil {
 		return err

@@ -61,6 +61,7 @@ var restoreTable = statemachine.Table[restoreState, *restoreContext, statusSourc
 	}},
 	{Name: "follow", When: func(s restoreState) bool { return s.delegate.exists }, Rules: []restoreRule{
 		statemachine.On("AddFinalizer", restoreState.needsFinalizer, holdForResult),
+		statemachine.On("FinishRebuild", restoreState.completesRebuild, rebuildSucceeded),
 		statemachine.On("RestoreSucceeded", restoreState.delegateSucceeded, restoreSucceeded),
 		statemachine.On("RestoreFailed", func(s restoreState) bool { return s.delegate.ended }, restoreFailed),
 		statemachine.On("RestoreAbandoned", restoreState.delegateIsAbandoned, restoreAbandoned),
@@ -73,6 +74,9 @@ var restoreTable = statemachine.Table[restoreState, *restoreContext, statusSourc
 		statemachine.On("RestoreRefused", func(s restoreState) bool { return s.refusal != nil }, refuseRestore),
 		statemachine.On("EtcdBusy", func(s restoreState) bool { return s.etcdBusy }, awaitEtcd),
 		statemachine.On("CozystackRestores", func(s restoreState) bool { return s.otherRestore != "" }, awaitCozystack),
+	}},
+	{Name: "rebuild", Rules: rebuildRules},
+	{Name: "delegate", Rules: []restoreRule{
 		statemachine.On("RequestRestore", func(restoreState) bool { return true }, requestRestore),
 	}},
 }

@@ -12,8 +12,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -63,12 +61,7 @@ func (rc *restoreContext) hideBackups(ctx context.Context) error {
 func (r *restoreJobs) restoredApplication(
 	ctx context.Context, delegate *backupsv1alpha1.RestoreJob, namespace string,
 ) (*application, error) {
-	var target struct {
-		ControlPlane    string
-		ControlPlaneUID string
-	}
-	// The options are unreadable only if the delegate was edited. It then names no application, and none is found.
-	_ = json.Unmarshal(ptr.Deref(delegate.Spec.Options, runtime.RawExtension{}).Raw, &target)
+	target := targetOf(delegate)
 	name := strings.TrimPrefix(path.Base(target.ControlPlane), cozystack.KubernetesReleasePrefix)
 
 	app, err := r.resolveApplication(ctx, namespace, name)
@@ -84,8 +77,7 @@ func (r *restoreJobs) restoredApplication(
 	}
 
 	sameEtcd := app.etcd.Namespace == delegate.Namespace
-	sameControlPlane := string(app.controlPlane.UID) == target.ControlPlaneUID
-	if !sameEtcd || !sameControlPlane {
+	if !sameEtcd || !target.writesTo(app.controlPlane) {
 		return nil, nil
 	}
 	return &app, nil
@@ -209,6 +201,9 @@ func (rc *restoreContext) copyReport(ctx context.Context, app application) error
 		view.hide(note.Backups...)
 	}
 	filtered := view.filterReport(full, app)
+	if filtered.Undo != nil && targetOf(view.delegate).ofPredecessor() && full.Scope.WasEmpty {
+		filtered.Undo = &report.Undo{Advice: "To undo the restore, delete the application again"}
+	}
 	rc.undo = filtered.Undo
 	data, err := filtered.Data()
 	if err != nil {

@@ -347,3 +347,41 @@ func TestDecideCleanup(t *testing.T) {
 		{rule: "DelegateExpired", change: func(*restoreState) {}, want: does("DeleteDelegate", "")},
 	})
 }
+
+func TestDecideRebuild(t *testing.T) {
+	const recreating = backupsv1alpha1.ReasonRecreatingApplication
+	base := restoreState{isRequester: true, claimed: true, hasNoDelegate: true, rebuild: rebuildState{applies: true}}
+	checkRestoreExamples(t, base, []example[restoreState]{
+		{rule: "AwaitDeletion", change: func(s *restoreState) { s.rebuild.leftover = "a Secret" }, want: waits(recreating), queues: true},
+		{
+			rule:   "RebuildDryRun",
+			change: func(s *restoreState) { s.rebuild.absent, s.rebuild.dryRun = true, true },
+			want:   outcome{verb: statemachine.Succeed, reason: backupsv1alpha1.ReasonDryRun},
+		},
+		{
+			rule:   "CreateApplication",
+			change: func(s *restoreState) { s.rebuild.absent = true },
+			want:   does("CreateApplication", recreating),
+			queues: true,
+		},
+		{
+			rule:   "HoldControlPlane",
+			change: func(s *restoreState) { s.rebuild.needsHold, s.rebuild.needsReplicas = true, true },
+			want:   does("HoldControlPlane", recreating),
+		},
+		{rule: "SetReplicas", change: func(s *restoreState) { s.rebuild.needsReplicas = true }, want: does("SetReplicas", recreating)},
+		{
+			rule:   "SuccessorOverdue",
+			change: func(s *restoreState) { s.rebuild.awaited, s.rebuild.overdue = "its etcd", true },
+			want:   fails("", backupsv1alpha1.ReasonDeadlineExceeded),
+		},
+		{rule: "AwaitSuccessor", change: func(s *restoreState) { s.rebuild.awaited = "its etcd" }, want: waits(recreating)},
+		{
+			rule: "FinishRebuild",
+			change: func(s *restoreState) {
+				s.delegate = restoreDelegateState{exists: true, ended: true, succeeded: true, reason: backupsv1alpha1.ReasonSucceeded}
+			},
+			want: succeeds("FinishRebuild"),
+		},
+	})
+}

@@ -9,6 +9,8 @@
 //     which is its source.
 //   - A descendant is a tenant that inherits the etcd of another tenant. That other tenant is its ancestor, and the
 //     owner of the etcd. A neighbor is another application on the same etcd.
+//   - A predecessor is the deleted control plane of an application with its own etcd. A rebuild creates the application
+//     again, and gives its control plane, the successor, the predecessor's data.
 //   - The verdict says how healthy and how well protected an application is. It is stored in a KubernetesProtection.
 //
 // BackupJobs and RestoreJobs run on the state machine. STATES.md lists their rules.
@@ -75,7 +77,8 @@ func (c *Controllers) setupBackupJobs(mgr ctrl.Manager, guard deps.Guard) error 
 
 func (c *Controllers) setupRestoreJobs(mgr ctrl.Manager, guard deps.Guard) error {
 	b := newBuilder(mgr, "restorejob").
-		Watches(&backupsv1alpha1.RestoreJob{}, handler.EnqueueRequestsFromMapFunc(c.relatedRestoreJobs))
+		Watches(&backupsv1alpha1.RestoreJob{}, handler.EnqueueRequestsFromMapFunc(c.relatedRestoreJobs)).
+		Watches(&kamajiv1alpha1.TenantControlPlane{}, handler.EnqueueRequestsFromMapFunc(c.rebuildsAwaiting))
 	return addController(b, newRestoreJobs(c), guard)
 }
 

@@ -2,7 +2,6 @@ package delegation
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -224,17 +223,14 @@ func isWriting(job *backupsv1alpha1.RestoreJob, controlPlane *kamajiv1alpha1.Ten
 	if job.Spec.Options == nil {
 		return false
 	}
-	var target struct{ ControlPlaneUID types.UID }
-	if err := json.Unmarshal(job.Spec.Options.Raw, &target); err != nil {
-		return false
-	}
+	target := targetOf(job)
 	reason := status.ReadyReason(job.Status.Conditions)
 	if target.ControlPlaneUID == "" {
 		// A job of the etcd's owner may have stopped any control plane.
 		return reason == backupsv1alpha1.ReasonWaking && assessment.IsNotReady(controlPlane)
 	}
 	writesHaveBegun := reason == backupsv1alpha1.ReasonWriting || reason == backupsv1alpha1.ReasonWaking
-	return writesHaveBegun && target.ControlPlaneUID == controlPlane.UID
+	return writesHaveBegun && target.writesTo(controlPlane)
 }
 
 // writeVerdict creates the KubernetesProtection, or patches it if it differs.

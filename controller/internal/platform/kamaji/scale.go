@@ -303,6 +303,7 @@ func (s Scaler) ScaleUp(ctx context.Context, p *ControlPlane) error {
 	}
 	if s.forControlPlane(p).RestoredAll {
 		annotations[backupsv1alpha1.AnnotationHalfRestored] = nil
+		annotations[backupsv1alpha1.AnnotationAwaitsDataOf] = nil
 	}
 
 	format := "scaled %s back up"

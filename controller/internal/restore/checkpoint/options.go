@@ -60,6 +60,10 @@ const RootPrefix = "/"
 // Live reports whether the restore writes into the running etcd instead of replacing the cluster.
 func (o Options) Live() bool { return o.Prefix != "" || o.ControlPlane != "" }
 
+// ReturnsApplication reports whether the restore gives the data of a deleted Kubernetes application to its successor.
+// ControlPlaneUID is then that of the predecessor, whose machines and disks Cozystack has deleted.
+func (o Options) ReturnsApplication() bool { return o.FromPrefix != "" && o.ControlPlaneUID != "" }
+
 // AllControlPlanes reports whether a live restore covers all control planes.
 func (o Options) AllControlPlanes() bool { return o.Prefix == RootPrefix }
 

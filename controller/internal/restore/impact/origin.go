@@ -57,7 +57,7 @@ func (s Survey) checkControlPlaneUID(plane controlPlane) *checkpoint.Refusal {
 	}
 
 	prefixIsShared := len(s.controlPlanes) > 1
-	matchesNow := uid == string(plane.current.UID)
+	matchesNow := uid == string(plane.current.UID) || s.cp.ReturnsApplication()
 	matchesBackup := uid == plane.atBackup.UID
 	if !prefixIsShared && matchesNow && matchesBackup {
 		return nil

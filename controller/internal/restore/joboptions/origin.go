@@ -32,9 +32,9 @@ func (o *decodedOptions) checkOrigin() error {
 			"name it in spec.options.controlPlane")
 	}
 	hasSelection := o.Partial()
-	if hasSelection || o.KeepRunning || o.ControlPlaneUID != "" {
+	if hasSelection || o.KeepRunning {
 		return errors.New("spec.options.fromPrefix restores all of a predecessor into a stopped control plane: " +
-			"leave out any selection, spec.options.pauseControlPlane and spec.options.controlPlaneUID")
+			"leave out any selection, and spec.options.pauseControlPlane")
 	}
 	return nil
 }

@@ -109,7 +109,7 @@ var All = []Option{
 	},
 	{
 		Name: ControlPlaneUID, Flag: "control-plane-uid", Type: Text, methods: liveOnly,
-		Usage:  "Restore only if the control plane has this `UID`, both now and in the Backup",
+		Usage:  "Restore only if the control plane has this `UID` in the Backup and, without --from-prefix, now",
 		decode: nonEmpty(func(o *decodedOptions, v string) { o.ControlPlaneUID = v }),
 	},
 	{

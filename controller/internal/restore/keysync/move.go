@@ -49,7 +49,8 @@ func (s *Syncer) revokesTokenOfSuccessor(change keyspace.Change, relativeKey []b
 }
 
 // inheritsFromPredecessor reports whether a change creates a key that the successor lacks. A successor has no record
-// of attachments and allocations, so it gets even the objects that a live restore otherwise never writes.
+// of attachments and allocations, so it gets even the objects that a live restore otherwise never writes. That
+// does not apply if the machines are gone which those objects describe.
 func (s *Syncer) inheritsFromPredecessor(change keyspace.Change) bool {
-	return s.moved && change.Verdict == keyspace.Appears
+	return s.moved && !s.machinesGone && change.Verdict == keyspace.Appears
 }

@@ -68,6 +68,9 @@ type Request struct {
 	OfControlPlane bool
 	// FromPrefix is where the snapshot has the keys. It is empty if the snapshot has them below Prefix.
 	FromPrefix string
+	// MachinesGone is true if the machines of the control plane below FromPrefix no longer exist. Their Nodes are then
+	// not restored.
+	MachinesGone bool
 	// Selection limits the restore to a part of the keys below Prefix.
 	Selection checkpoint.Selection
 	// AllowVolumeDeletion turns the refusal VolumeAtRisk into a warning.
@@ -108,6 +111,8 @@ type Preview struct {
 	Warnings []string
 	// Remainder is what an undelete does not bring back.
 	Remainder checkpoint.Remainder
+	// Claims has the claim of each restored PersistentVolume, by volume. It is set only with MachinesGone.
+	Claims map[string]string
 	// Member is the member that was queried.
 	Member string
 	// Revision is the highest revision that a member has reported.
@@ -126,10 +131,14 @@ func (r *Runner) Preview(ctx context.Context, req Request) (*Preview, error) {
 		if req.Restore.Sharing == worker.LeavesReads {
 			defer func() { s.view.leaveIdle() }()
 		}
-		return c.retry(ctx, always, func(space etcd.KeySpace) (err error) {
+		err := c.retry(ctx, always, func(space etcd.KeySpace) (err error) {
 			preview, err = c.preview(ctx, space, opened, s)
 			return err
 		})
+		if err == nil && req.MachinesGone {
+			preview.Claims, err = s.claimsByVolume()
+		}
+		return err
 	})
 	return preview, err
 }
@@ -220,6 +229,7 @@ func newSyncerFor(ctx context.Context, req Request, opened *verifier.OpenSnapsho
 	s := New(nil, opened.Keys, req.Prefix)
 	if req.FromPrefix != "" {
 		s.move(&opened.Facts, req.FromPrefix)
+		s.machinesGone = req.MachinesGone
 	}
 
 	if req.Exceptions != nil {

@@ -43,6 +43,8 @@ type Syncer struct {
 	controlPlanes []string
 	// moved is true if the snapshot has the keys below the prefix of a predecessor.
 	moved bool
+	// machinesGone is true if the machines of that predecessor were deleted with it.
+	machinesGone bool
 
 	// filter limits a partial restore. It is nil for a whole restore.
 	filter  *selection.Filter
@@ -139,7 +141,7 @@ func (s *Syncer) isProtectedByResource(change keyspace.Change, relativeKey []byt
 		return !ofOtherProgram && !s.inheritsFromPredecessor(change)
 	case resources.CreatedOnly:
 		ofOtherProgram := bytes.HasPrefix(relativeKey, []byte("nodes"))
-		return !ofOtherProgram && change.Verdict != keyspace.Appears
+		return !ofOtherProgram && (change.Verdict != keyspace.Appears || s.machinesGone)
 	default:
 		return false
 	}

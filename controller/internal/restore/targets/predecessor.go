@@ -144,3 +144,20 @@ func (r Resolver) lastOfPredecessor(ctx context.Context) (life.Last, error) {
 	})
 	return last, nil
 }
+
+// targetBeforeDeletion returns the restore's target. For a deleted application, it turns "latest" into the moment before
+// Kamaji deleted the keys.
+func (r Resolver) targetBeforeDeletion(ctx context.Context) (changelog.Target, error) {
+	if !r.Target.Latest || !r.Checkpoint.ReturnsApplication() {
+		return r.Target, nil
+	}
+	last, err := r.lastBackupOfPredecessor(ctx)
+	if err != nil {
+		return r.Target, err
+	}
+	before, err := r.timeBeforePredecessorDeletion(ctx, r.Checkpoint.Source, r.Target, last)
+	if err != nil || before.IsZero() {
+		return r.Target, err
+	}
+	return changelog.Target{Time: before}, nil
+}

@@ -44,6 +44,10 @@ type Resolver struct {
 // Resolve finds the target's point in the change log. The update that it returns pins the point in the checkpoint,
 // together with the warnings about that state.
 func (r Resolver) Resolve(ctx context.Context) (Update, error) {
+	var err error
+	if r.Target, err = r.targetBeforeDeletion(ctx); err != nil {
+		return nil, r.withAlternative(ctx, err)
+	}
 	wipes := &changelogstate.Wipes{}
 	point, err := r.findPoint(ctx, wipes)
 	if err != nil {

@@ -55,6 +55,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		reviewErr := reviewer.Review(ctx, preview.Facts, findings)
 		refuseDeletedPredecessor(ctx, reviewer, findings)
 		findings.Warn(preview.Warnings...)
+		reviewErr = cmp.Or(reviewErr, warnOfMissingDisks(ctx, reviewer, preview.Claims, findings))
 
 		return func(cp *checkpoint.Checkpoint) {
 			cp.Verified = &preview.Verified

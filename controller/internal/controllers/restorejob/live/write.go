@@ -178,6 +178,7 @@ func syncRequest(rc *steps.Context) keysync.Request {
 		Source:              cp.Source,
 		Prefix:              cp.Prefix,
 		FromPrefix:          cp.FromPrefix,
+		MachinesGone:        cp.ReturnsApplication(),
 		Selection:           cp.Selection,
 		AllowVolumeDeletion: cp.AcceptsVolumeDeletion(),
 		QuotaBytes:          rc.State.Cluster.QuotaBytes,
