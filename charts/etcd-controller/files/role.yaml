@@ -133,6 +133,20 @@ rules:
   verbs:
   - get
 - apiGroups:
+  - apps.cozystack.io
+  resources:
+  - kuberneteses
+  verbs:
+  - create
+  - get
+  - update
+- apiGroups:
+  - apps.cozystack.io
+  resources:
+  - kubernetesnodeses
+  verbs:
+  - create
+- apiGroups:
   - autoscaling.cozy-etcd.io
   resources:
   - etcdautoscalers

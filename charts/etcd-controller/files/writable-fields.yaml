@@ -57,6 +57,20 @@ ownSecret:
 identity:
   - metadata.*
   - data.identity.json
+clusterKey:
+  - metadata.*
+  - data.ca.crt
+  - data.ca.key
+  - data.tls.crt
+  - data.tls.key
+  - data.sa.key
+  - data.sa.pub
+  - data.token
+  - data.clusterId
+  - data.clusterSecret
+  - data.bootstrapToken
+  - data.bootstrapTokenId
+  - data.bootstrapTokenSecret
 sharedCredentials:
   - metadata.*
   - data.AWS_ACCESS_KEY_ID

@@ -23,6 +23,7 @@ spec:
     resourceRules:
       - {apiGroups: [""], apiVersions: ["*"], resources: [configmaps, secrets], operations: [CREATE, UPDATE, DELETE]}
       - {apiGroups: [""], apiVersions: ["*"], resources: [namespaces, persistentvolumes, persistentvolumeclaims, pods], operations: [UPDATE]}
+      - {apiGroups: [apps.cozystack.io], apiVersions: ["*"], resources: [kuberneteses], operations: [UPDATE]}
       - {apiGroups: [backups.cozystack.io], apiVersions: ["*"], resources: [backups, plans], operations: [CREATE, UPDATE, DELETE]}
       - {apiGroups: [cert-manager.io], apiVersions: ["*"], resources: [certificates], operations: [UPDATE]}
       - {apiGroups: [controlplane.cluster.x-k8s.io], apiVersions: ["*"], resources: [kamajicontrolplanes], operations: [UPDATE]}
@@ -61,9 +62,14 @@ spec:
     # Secrets with credentials, and to what an administrator grants, which is not confined.
     - name: isGrantedSecret
       expression: "!variables.deletes && authorizer.requestResource.check('patch').allowed()"
+    # A deleted Kubernetes application returns with these four Secrets. An existing one is never changed.
+    - name: isClusterKey
+      expression: >-
+        request.operation == 'CREATE' && variables.name.matches('^kubernetes-.+-(ca|sa-certificate|talos-secrets|talos-ca)$')
     - name: secretTarget
       expression: >-
         variables.isIdentity ? 'identity'
+        : variables.isClusterKey ? 'clusterKey'
         : !variables.inOwnNamespace && !variables.isGrantedSecret ? 'foreign'
         : variables.name == 'cozy-backups-creds' ? 'sharedCredentials'
         : variables.name == 'cozy-etcd-bucket-creds' ? 'dedicatedCredentials'
@@ -104,6 +110,8 @@ spec:
     {{- end }}
     - name: isChangeLog
       expression: variables.resource == 'configmaps' && variables.name.startsWith('change-log-')
+    - name: isRebuilding
+      expression: "'cozy-etcd.io/rebuilding' in variables.subject.metadata.?annotations.orValue({})"
     - name: target
       expression: >-
         request.userInfo.username == '{{ $writer }}' ? (variables.isChangeLog ? 'changeLogHead' : 'foreign')
@@ -112,14 +120,27 @@ spec:
         : variables.resource == 'leases' ? (variables.isOurLease ? 'anyField' : 'foreign')
         : variables.resource == 'backups' ? (variables.isOurBackup ? 'anyField' : 'foreign')
         : variables.resource == 'plans' ? (variables.isOurPlan ? 'anyField' : 'foreign')
+        : variables.resource == 'kuberneteses' ? (variables.isRebuilding ? 'anyField' : 'foreign')
         : variables.resource == 'rolebindings' ? (variables.isOurBinding ? 'anyField' : 'foreign')
         : variables.resource == 'persistentvolumeclaims' && !variables.isMemberClaim ? 'foreign'
         : variables.resource == 'persistentvolumes' && !variables.mayBeMemberVolume ? 'foreign'
         : variables.resource == 'pods' && !variables.wasAPIServer ? 'foreign'
         : variables.resource
 
+    # A rebuild gives a KamajiControlPlane its replicas while it pauses it, and has Flux apply the surviving pools again.
+    - name: pausesOwner
+      expression: >-
+        variables.target == 'kamajicontrolplanes' && 'cluster.x-k8s.io/paused' in object.metadata.?annotations.orValue({})
+        && !('cluster.x-k8s.io/paused' in oldObject.metadata.?annotations.orValue({}))
+    - name: isPool
+      expression: >-
+        variables.target == 'helmreleases' && variables.labels[?'apps.cozystack.io/application.kind'].orValue('') == 'KubernetesNodes'
+    - name: writableInRebuild
+      expression: >-
+        (variables.pausesOwner ? ['spec.replicas'] : [])
+        + (variables.isPool ? ['forceAt', 'requestedAt'].map(k, 'metadata.annotations.reconcile.fluxcd.io/' + k) : [])
     - name: writable
-      expression: {{ printf "%s[variables.target]" (.Files.Get "files/writable-fields.yaml" | fromYaml | toJson) | quote }}
+      expression: {{ printf "%s[variables.target] + variables.writableInRebuild" (.Files.Get "files/writable-fields.yaml" | fromYaml | toJson) | quote }}
     - name: finalizersChanged
       expression: >-
         object.metadata.?finalizers.orValue([]).filter(f, !f.startsWith('cozy-etcd.io/'))
@@ -201,6 +222,9 @@ spec:
         !(variables.target in ['ownSecret', 'sharedCredentials', 'dedicatedCredentials']) || variables.deletes || object.type == 'Opaque'
       reason: Forbidden
       message: the Secret must have the type Opaque
+    - expression: variables.target != 'clusterKey' || object.type in ['Opaque', 'kubernetes.io/tls']
+      reason: Forbidden
+      message: the Secret must have the type Opaque or kubernetes.io/tls
     - expression: >-
         variables.target != 'persistentvolumes'
         || object.spec.persistentVolumeReclaimPolicy in variables.knownPolicies && variables.priorPolicy in variables.knownPolicies

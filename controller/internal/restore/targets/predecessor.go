@@ -151,11 +151,11 @@ func (r Resolver) targetBeforeDeletion(ctx context.Context) (changelog.Target, e
 	if !r.Target.Latest || !r.Checkpoint.ReturnsApplication() {
 		return r.Target, nil
 	}
-	last, err := r.lastBackupOfPredecessor(ctx)
+	last, err := r.lastOfPredecessor(ctx)
 	if err != nil {
 		return r.Target, err
 	}
-	before, err := r.timeBeforePredecessorDeletion(ctx, r.Checkpoint.Source, r.Target, last)
+	before, err := r.timeBeforeDeletion(ctx, r.Checkpoint.Source, r.Target, r.searchAfter(last.Backup))
 	if err != nil || before.IsZero() {
 		return r.Target, err
 	}

@@ -110,6 +110,28 @@
     - {patch: {spec: {replicas: 0}}, refused: spec.replicas}
     - patch: *added
     - patch: *stamped
+    - patch: {metadata: {annotations: {cluster.x-k8s.io/paused: "true"}}, spec: {replicas: 2}}
+    - {patch: {spec: {replicas: 3}}, refused: spec.replicas}
+
+- name: the HelmRelease of a pool
+  object:
+    apiVersion: helm.toolkit.fluxcd.io/v2
+    kind: HelmRelease
+    metadata: {namespace: tenant, name: kubernetes-nodes-shop-md0, labels: {apps.cozystack.io/application.kind: KubernetesNodes}}
+    spec: {interval: 5m, chartRef: {kind: HelmChart, name: nodes}}
+  writes:
+    - patch: {metadata: {annotations: {reconcile.fluxcd.io/forceAt: uid, reconcile.fluxcd.io/requestedAt: uid}}}
+    - {patch: {metadata: {annotations: {reconcile.fluxcd.io/resetAt: uid}}}, refused: resetAt}
+    - {patch: {spec: {values: {cluster: other}}}, refused: spec.values}
+
+- name: a recreated Kubernetes application
+  absent: true
+  object: {apiVersion: apps.cozystack.io/v1alpha1, kind: Kubernetes, metadata: {namespace: tenant, name: shop}}
+  writes:
+    - create: {metadata: {annotations: {cozy-etcd.io/rebuilding: "true"}}, spec: {controlPlane: {replicas: 0}}}
+    - update: {metadata: {annotations: {cozy-etcd.io/rebuilding: null}}, spec: {controlPlane: {replicas: 2}}}
+    - {update: {spec: {controlPlane: {replicas: 0}}}, refused: not one that cozy-etcd writes}
+    - {update: {metadata: {annotations: {cozy-etcd.io/rebuilding: "true"}}}, refused: not one that cozy-etcd writes}
 
 - name: Certificate
   object:
@@ -333,6 +355,25 @@
     - {update: {data: {password: Yg==}}, refused: *foreign}
     - {delete: true, refused: *foreign}
     - {create: {metadata: {name: other}}, refused: *foreign}
+
+- name: the keys of a recreated Kubernetes application
+  absent: true
+  object: {apiVersion: v1, kind: Secret, metadata: {namespace: tenant, name: kubernetes-shop-ca}}
+  writes:
+    - {create: *token, refused: must have the type Opaque or kubernetes.io/tls}
+    - {create: {data: {release: YQ==}}, refused: data.release}
+    - {create: {metadata: {name: policy-probe}}, refused: *foreign}
+    - {create: {metadata: {name: kubernetes-shop-admin-kubeconfig}}, refused: *foreign}
+    - create:
+        metadata: {labels: {kamaji.clastix.io/name: kubernetes-shop}}
+        data: {ca.crt: YQ==, ca.key: YQ==, tls.crt: YQ==, tls.key: YQ==}
+    - create: {metadata: {name: kubernetes-shop-sa-certificate}, data: {sa.key: YQ==, sa.pub: YQ==}}
+    - create: {metadata: {name: kubernetes-shop-talos-ca}, type: kubernetes.io/tls, data: {ca.crt: YQ==, tls.crt: YQ==, tls.key: YQ==}}
+    - create:
+        metadata: {name: kubernetes-shop-talos-secrets, annotations: {meta.helm.sh/release-name: kubernetes-shop}}
+        data: {token: YQ==, clusterId: YQ==, clusterSecret: YQ==, bootstrapToken: YQ==, bootstrapTokenId: YQ==, bootstrapTokenSecret: YQ==}
+    - {update: {data: {ca.crt: Yg==}}, refused: *foreign}
+    - {delete: true, refused: *foreign}
 
 - name: the controller's own Secrets
   absent: true
