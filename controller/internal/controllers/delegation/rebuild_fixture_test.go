@@ -93,6 +93,12 @@ func newDeletedShop(t *testing.T) *deletedShop {
 	return f
 }
 
+// apply creates objects without the fakes, so that they count as no writes of the controller.
+func (f *deletedShop) apply(manifests ...string) {
+	direct := &fixture{t: f.t, Controllers: &Controllers{Common: deps.Common{Client: f.store}}}
+	direct.apply(manifests...)
+}
+
 func shopIdentity(uid types.UID) *identity.Identity {
 	secret := func(suffix, key string) cozystack.Secret {
 		return cozystack.Secret{Name: shopRelease + suffix, Data: map[string][]byte{key: []byte("saved")}}

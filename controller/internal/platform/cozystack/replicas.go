@@ -22,10 +22,12 @@ func ReplicasIn(values []byte) *int64 {
 
 // SetReplicas sets the number of API servers of a Kubernetes application. With nil, Cozystack's default applies.
 func SetReplicas(application *unstructured.Unstructured, replicas *int64) error {
-	path := []string{"spec", "controlPlane", "replicas"}
-	if replicas == nil {
-		unstructured.RemoveNestedField(application.Object, path...)
-		return nil
+	if replicas != nil {
+		return unstructured.SetNestedField(application.Object, *replicas, "spec", "controlPlane", "replicas")
 	}
-	return unstructured.SetNestedField(application.Object, *replicas, path...)
+	unstructured.RemoveNestedField(application.Object, "spec", "controlPlane", "replicas")
+	if rest, _, _ := unstructured.NestedMap(application.Object, "spec", "controlPlane"); len(rest) == 0 {
+		unstructured.RemoveNestedField(application.Object, "spec", "controlPlane")
+	}
+	return nil
 }
