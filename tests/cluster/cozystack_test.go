@@ -229,7 +229,7 @@ func (f *cozyFamily) restoreProdTo(moment string) {
 	require.Equal(f.t, siblingServer, f.sibling.apiServerUID())
 }
 
-// replaceWithNewWorker checks that a Replace costs only the Machine that its warning names.
+// replaceWithNewWorker checks that a Replace is refused for a newer Machine, and with consent costs only that one.
 func (f *cozyFamily) replaceWithNewWorker() {
 	older := f.prod.awaitWorkers(1)
 	f.writeToBoth("before")
@@ -237,6 +237,7 @@ func (f *cozyFamily) replaceWithNewWorker() {
 	f.writeToBoth("after")
 	newer, _ := f.prod.scaleWorkers(2).Difference(older).PopAny()
 
+	require.Contains(f.t, f.owner.refusedRestore(backup, backupsv1alpha1.ReasonNodeAtRisk), newer)
 	message := f.replaceEtcd(backup)
 
 	require.Contains(f.t, message, "joined after the backup: "+newer)
@@ -247,7 +248,7 @@ func (f *cozyFamily) replaceWithNewWorker() {
 
 // replaceEtcd creates a RestoreJob, as the dashboard does, and returns its final message.
 func (f *cozyFamily) replaceEtcd(backup string) string {
-	end := f.owner.awaitEnd(f.owner.restore(backup, map[string]any{"method": "Replace"}))
+	end := f.owner.awaitEnd(f.owner.restore(backup, map[string]any{"method": "Replace", "allowNodeRemoval": true}))
 	require.True(f.t, end.succeeded, end.String())
 
 	require.Equal(f.t, "before", f.prod.get("note"))

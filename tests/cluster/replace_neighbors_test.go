@@ -9,9 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 )
 
@@ -20,6 +22,10 @@ import (
 func TestReplaceNeighbors(t *testing.T) {
 	t.Run("newer", testReplaceWithANewerControlPlane)
 	t.Run("deleted", testReplaceWithADeletedControlPlane)
+	t.Run("no-quorum", testReplaceWithoutAQuorum)
+	t.Run("node", testReplaceWithANewerNode)
+	t.Run("deleted-and-lost", testReplaceAfterADeletionAndALoss)
+	t.Run("deleted-unseen", testReplaceAfterAnUnseenDeletion)
 	t.Run("version", testReplaceOnAVersionThatCannotIsolate)
 	t.Run("authentication", testReplaceFromBeforeTheIsolation)
 }
@@ -47,12 +53,39 @@ func (tn *tenant) completedBackup() string {
 	return backup.name
 }
 
-// runQuoted runs the command that a message quotes after some words.
+// quotedAfter returns the command that a message quotes after some words.
+func quotedAfter(t *testing.T, message, words string) string {
+	t.Helper()
+	match := regexp.MustCompile(words + `[^"]*"([^"]+)"`).FindStringSubmatch(message)
+	require.NotNil(t, match, "no command follows %q in: %s", words, message)
+	return match[1]
+}
+
+// runQuoted runs the plugin's command that a message quotes after some words.
 func (p pluginUser) runQuoted(message, words string) {
 	p.t.Helper()
-	match := regexp.MustCompile(words + `[^"]*"kubectl cozy-etcd ([^"]+)"`).FindStringSubmatch(message)
-	require.NotNil(p.t, match, "no command follows %q in: %s", words, message)
-	p.mustRun(strings.Fields(match[1])...)
+	p.mustRun(strings.Fields(strings.TrimPrefix(quotedAfter(p.t, message, words), "kubectl cozy-etcd "))...)
+}
+
+// refusedRestore creates a RestoreJob without options, and returns the message with which it must be refused.
+func (tn *tenant) refusedRestore(backup, reason string) string {
+	tn.t.Helper()
+	refusal := tn.awaitEnd(tn.restore(backup, map[string]any{}))
+	tn.t.Log(refusal)
+	require.Equal(tn.t, reason, refusal.reason, "%s", refusal)
+	return refusal.message
+}
+
+// deleteStoppedControlPlane waits until Kamaji has deleted the key too, and the controller has recorded the deletion.
+func (tn *tenant) deleteStoppedControlPlane(name, key string) {
+	eventually(tn.t, "the control plane to be deleted", func(ctx context.Context) error {
+		err := tn.Delete(ctx, &kamajiv1alpha1.TenantControlPlane{ObjectMeta: tn.meta(name)})
+		return unless(apierrors.IsNotFound(err), "it still exists (%v)", err)
+	})
+	eventually(tn.t, "Kamaji to delete its keys", func(context.Context) error { return unless(tn.get(key) == "", "they exist") })
+	eventually(tn.t, "the controller to record the deletion", func(context.Context) error {
+		return unless(tn.etcdCluster().Annotations[backupsv1alpha1.AnnotationDeletedControlPlanes] != "", "it has not")
+	})
 }
 
 func (tn *tenant) hasAuthentication() (enabled bool) {
@@ -75,15 +108,13 @@ func testReplaceWithANewerControlPlane(t *testing.T) {
 	newer := owner.createStoppedControlPlane("newer")
 	owner.put(older, `{"metadata":{"uid":"changed"}}`)
 
-	refusal := owner.awaitEnd(owner.restore(backup, map[string]any{}))
-	t.Log(refusal)
-	require.Equal(t, backupsv1alpha1.ReasonControlPlaneAtRisk, refusal.reason, "%s", refusal)
+	refusal := owner.refusedRestore(backup, backupsv1alpha1.ReasonControlPlaneAtRisk)
 
-	owner.runQuoted(refusal.message, "To keep")
+	owner.runQuoted(refusal, "To keep")
 	require.Contains(t, owner.get(older), "older")
 	require.Contains(t, owner.get(newer), "newer")
 
-	owner.runQuoted(refusal.message, "To discard")
+	owner.runQuoted(refusal, "To discard")
 	require.Contains(t, owner.get(older), "older")
 	require.Empty(t, owner.get(newer))
 }
@@ -93,11 +124,7 @@ func testReplaceWithADeletedControlPlane(t *testing.T) {
 	stays := owner.createStoppedControlPlane("stays")
 	gone := owner.createStoppedControlPlane("gone")
 	backup := owner.completedBackup()
-	eventually(t, "the control plane to be deleted", func(ctx context.Context) error {
-		err := owner.Delete(ctx, &kamajiv1alpha1.TenantControlPlane{ObjectMeta: owner.meta("gone")})
-		return unless(apierrors.IsNotFound(err), "it still exists (%v)", err)
-	})
-	eventually(t, "Kamaji to delete its keys", func(context.Context) error { return unless(owner.get(gone) == "", "they exist") })
+	owner.deleteStoppedControlPlane("gone", gone)
 
 	report := owner.mustRun("restore", backup, "--dry-run")
 	result := owner.awaitEnd(owner.restore(backup, map[string]any{}))
@@ -116,6 +143,110 @@ func testReplaceWithADeletedControlPlane(t *testing.T) {
 	})
 	owner.runQuoted(report, "To keep those keys")
 	require.Contains(t, owner.get(gone), "gone")
+}
+
+// The only member cannot start, but its volume has the data of a control plane that is newer than the Backup.
+func testReplaceWithoutAQuorum(t *testing.T) {
+	owner := installForNeighbors(t)
+	owner.put("note", "in the Backup")
+	backup := owner.completedBackup()
+	newer := owner.createStoppedControlPlane("newer")
+	owner.put("note", "changed")
+	owner.put("last", "") // A member stores the commit index with the next entry, so only this write may be lost.
+	strand := func() (member string) {
+		member = owner.members()[0].Name
+		makePending(&cell{tenant: owner.tenant, member: member})
+		owner.awaitMemberUnready(member)
+		return member
+	}
+
+	shell := owner.newShell()
+	shell.input = strand() + "\n"
+	refusal := owner.refusedRestore(backup, backupsv1alpha1.ReasonControlPlaneAtRisk)
+	shell.paste(quotedAfter(t, refusal, "To keep"))
+	owner.awaitHealthy()
+	owner.runQuoted(refusal, "To restore the rest")
+	require.Equal(t, "in the Backup", owner.get("note"))
+	require.Contains(t, owner.get(newer), "newer")
+
+	strand()
+	shell.input = owner.confirmation()
+	result := shell.paste(quotedAfter(t, refusal, "To discard"))
+	require.Contains(t, result, "no keys of "+owner.namespace+"/newer")
+	require.Empty(t, owner.get(newer))
+}
+
+func (tn *tenant) awaitMemberUnready(name string) {
+	eventually(tn.t, "the operator to report member "+name+" as unready", func(ctx context.Context) error {
+		member := &etcdv1alpha2.EtcdMember{}
+		if err := tn.Get(ctx, tn.key(name), member); err != nil {
+			return err
+		}
+		return unless(meta.IsStatusConditionFalse(member.Status.Conditions, etcdv1alpha2.ConditionReady), "it is ready")
+	})
+}
+
+// The Node has the annotation that Cluster API sets. The row cozystack has the same case with real Machines.
+func testReplaceWithANewerNode(t *testing.T) {
+	owner := installForNeighbors(t)
+	secret := owner.createStoppedControlPlane("prod")
+	backup := owner.completedBackup()
+	prefix, _, _ := strings.Cut(secret, "secrets/")
+	node := prefix + "minions/worker"
+	owner.put(node, `{"metadata":{"uid":"worker","annotations":{"cluster.x-k8s.io/machine":"worker"}}}`)
+	owner.put(secret, `{"metadata":{"uid":"changed"}}`)
+
+	refusal := owner.refusedRestore(backup, backupsv1alpha1.ReasonNodeAtRisk)
+
+	owner.runQuoted(refusal, "To keep")
+	require.Contains(t, owner.get(secret), "prod")
+	require.Contains(t, owner.get(node), "worker")
+
+	owner.runQuoted(refusal, "To discard")
+	require.Contains(t, owner.get(secret), "prod")
+	require.Empty(t, owner.get(node))
+}
+
+// restoreAfterALoss destroys the only member with its volume, and returns the message of a RestoreJob without options.
+func (tn *tenant) restoreAfterALoss(backup string) string {
+	tn.destroyAllMembers()
+	result := tn.awaitEnd(tn.restore(backup, map[string]any{}))
+	tn.t.Log(result)
+	require.True(tn.t, result.succeeded, "%s", result)
+	tn.awaitHealthy()
+	return result.message
+}
+
+func testReplaceAfterADeletionAndALoss(t *testing.T) {
+	owner := installForNeighbors(t)
+	gone := owner.createStoppedControlPlane("gone")
+	owner.put("note", "in the Backup")
+	backup := owner.completedBackup()
+	owner.deleteStoppedControlPlane("gone", gone)
+
+	result := owner.restoreAfterALoss(backup)
+	require.Equal(t, "in the Backup", owner.get("note"))
+	require.Empty(t, owner.get(gone), "a later control plane with that schema would get this Secret")
+
+	owner.runQuoted(result, "To bring a prefix back")
+	require.Contains(t, owner.get(gone), "gone")
+}
+
+// Without the controller's record, nothing tells the deletion from a control plane that is still to be created again.
+func testReplaceAfterAnUnseenDeletion(t *testing.T) {
+	owner := installForNeighbors(t)
+	gone := owner.createStoppedControlPlane("gone")
+	backup := owner.completedBackup()
+	owner.deleteStoppedControlPlane("gone", gone)
+	owner.patch(owner.etcdCluster(), `{"metadata":{"annotations":{"`+backupsv1alpha1.AnnotationDeletedControlPlanes+`":null}}}`)
+
+	result := owner.restoreAfterALoss(backup)
+
+	prefix, _, _ := strings.Cut(gone, "secrets/")
+	require.Contains(t, owner.get(gone), "gone")
+	require.Contains(t, result, "no TenantControlPlane uses the keys of "+prefix)
+	_, status := owner.runForExit("status")
+	require.Regexp(t, `LEFT BEHIND.*\n`+prefix, status)
 }
 
 func testReplaceOnAVersionThatCannotIsolate(t *testing.T) {

@@ -145,6 +145,7 @@ annotations:
 options:
 - addOnly
 - allowMissingDisks
+- allowNodeRemoval
 - allowOtherMinor
 - allowUnknownEncryptionKeys
 - allowVolumeDeletion

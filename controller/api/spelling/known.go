@@ -29,7 +29,7 @@ var otherNames = []string{
 	"awaits-data-of", "rebuilding", "restored-from",
 	"application", "asleep-for", "cluster-id", "cluster-spec", "cluster-uid", "consumers", "control-planes", "copies",
 	"data-bytes", "datastore", "keep-reason", "delete-cluster", "download-check",
-	"driver", "edited-cluster", "etcd-version", "fence",
+	"deleted-control-planes", "driver", "edited-cluster", "etcd-version", "fence",
 	"fence-helmrelease", "fence-restorejob", "fence-source", "finished", "for-version", "half-restored", "hand-back",
 	"high-water-revision", "image-digest", "imported", "kept-by", "kept-claim-uid", "kept-until", "lineage", "mirror",
 	"kept-for-restore", "change-log", "live-writes", "lock", "lost-control-planes", "namespace", "ops-request", "parameters",

@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/delegation"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/deletions"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/identities"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/isolation"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/protection"
@@ -156,6 +157,7 @@ func (w *wiring) setupApplications() *delegation.Controllers {
 		})
 	}
 	w.add("the deletion of paused control planes", deps.Unguarded, &restorecleanup.Unpauser{Common: w.Common})
+	w.add("the record of deleted control planes", deps.Unguarded, &deletions.Recorder{Common: w.Common})
 	w.add("the isolation of control planes", deps.Unguarded, &isolation.Reconciler{
 		Common:      w.Common,
 		Finder:      &kamaji.Finder{Reader: w.Uncached, Index: w.kamaji},

@@ -8,6 +8,9 @@ const (
 	// ReasonControlPlaneAtRisk means that a Replace would empty a control plane, because the snapshot has none of its
 	// keys, and the options do not allow that.
 	ReasonControlPlaneAtRisk = "ControlPlaneAtRisk"
+	// ReasonNodeAtRisk means that a Replace would remove a Node whose machine Cluster API would then delete, and the
+	// options do not allow that.
+	ReasonNodeAtRisk = "NodeAtRisk"
 	// ReasonVersionCannotIsolate means that the snapshot has authentication and several control planes, but the new
 	// members would run a version of etcd that cannot keep them apart.
 	ReasonVersionCannotIsolate = "VersionCannotIsolate"
@@ -21,6 +24,9 @@ const (
 	// ReasonReportHasWarnings is a reason of ConditionReported.
 	ReasonReportHasWarnings = "ReportHasWarnings"
 )
+
+// AnnotationDeletedControlPlanes on an EtcdCluster lists the last control planes whose deletion the controller has seen.
+const AnnotationDeletedControlPlanes = "cozy-etcd.io/deleted-control-planes"
 
 // AnnotationRecovery marks a RestoreJob that the command recover has created. Of its value, the controller reads
 // only whether the job is a rehearsal's.

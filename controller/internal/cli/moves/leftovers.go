@@ -11,13 +11,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
-// Leftover is a prefix with the keys that a moved control plane has left behind.
+// Leftover is a prefix with the keys that a moved control plane has left behind, or that a restore has brought back
+// without their control plane.
 type Leftover struct {
 	Prefix string `json:"prefix"`
 	Keys   int64  `json:"keys"`
-	// ControlPlane and RunsOn, which is its etcd, have the form NAMESPACE/NAME.
+	// ControlPlane and RunsOn, which is its etcd, have the form NAMESPACE/NAME. RunsOn is empty if the control plane
+	// does not exist.
 	ControlPlane string `json:"controlPlane"`
-	RunsOn       string `json:"runsOn"`
+	RunsOn       string `json:"runsOn,omitempty"`
 }
 
 // settledStates show that a move has succeeded. In any other state, the previous keys may be needed to move back.

@@ -27,6 +27,7 @@ The control planes' shares are bytes of live keys and values, as counted in the 
 
 LEFT BEHIND lists the keys of control planes that Kamaji has moved to another EtcdCluster, where they are ready or scaled to zero. A prefix
 that a control plane may still use here is never listed. One with a custom dataStoreSchema is listed only while a Backup names its owner.
+It also lists the keys that a Replace has brought back without their control plane.
 This needs permission to read DataStores, TenantControlPlanes, Deployments and EtcdClusters in all namespaces, and changes no exit code.
 
 For a Kubernetes application, it shows the health, protection, newest Backup, restorable windows and problems from its KubernetesProtection,

@@ -151,18 +151,6 @@ func TestTheUndoOfALiveRestoreLeavesOutTheControlPlanesThatItSkipped(t *testing.
 	require.NotContains(t, undo, "--method")
 }
 
-func TestAReplaceWithoutAQuorumOnlyWarnsAboutANewControlPlane(t *testing.T) {
-	t.Parallel()
-	s := newSharedFixture(t)
-	s.createKube("newer", 0)
-	s.put("{}", "/newer_kube/secrets/shop/a")
-	s.crashMembers(2)
-
-	job, _ := s.restore(dryReplace)
-	require.Equal(t, "True/DryRun", condition(job, "Ready"), job.Status.Message)
-	require.Equal(t, "True/ControlPlanesLost", condition(job, "Reported"))
-}
-
 func TestAReplaceThatCannotListTheControlPlanesWaitsOnlyWithAQuorum(t *testing.T) {
 	t.Parallel()
 	s := newSharedFixture(t)

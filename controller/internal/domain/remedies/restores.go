@@ -25,7 +25,7 @@ var Restore = Table{
 		Command: showStatus,
 	},
 	backupsv1alpha1.ReasonPrefixNotFound: {
-		Text:    "Correct the control plane or prefix, or choose another Backup",
+		Text:    "Run the command in the message, if it has one. Otherwise correct the control plane or prefix, or choose another Backup",
 		Command: listBackups,
 		NoRetry: true,
 	},
@@ -66,6 +66,11 @@ var Restore = Table{
 		NoRetry: true,
 	},
 	backupsv1alpha1.ReasonControlPlaneAtRisk: {
+		Text:    "Run a command from the message, or choose a newer Backup",
+		Command: listBackups,
+		NoRetry: true,
+	},
+	backupsv1alpha1.ReasonNodeAtRisk: {
 		Text:    "Run one of the two commands in the message, or choose a newer Backup",
 		Command: listBackups,
 		NoRetry: true,

@@ -23,6 +23,10 @@ type Findings struct {
 	// VacantRoots are the roots of the Backup's control planes below which the running etcd had at most the remains of
 	// a deletion. They are empty unless all of its keys were read.
 	VacantRoots []string `json:"vacantRoots,omitempty"`
+	// DeletedUIDs are control planes of the Backup whose deletion the controller's record, a Backup or the change log shows.
+	DeletedUIDs []string `json:"deletedUIDs,omitempty"`
+	// MachineNodes are some of the Nodes of Cluster API that only the running etcd had, as root/name.
+	MachineNodes []string `json:"machineNodes,omitempty"`
 
 	// Deleted and Created count the keys that the restore deletes and creates. They are nil if nothing was compared.
 	Deleted *KeyCounts `json:"vanish,omitempty"`
@@ -72,6 +76,8 @@ type Overrides struct {
 	AllowUnknownEncryptionKeys bool `json:"allowUnknownEncryptionKeys,omitempty"`
 	// AllowVolumeDeletion accepts a state in which Kubernetes deletes an existing disk.
 	AllowVolumeDeletion bool `json:"allowVolumeDeletion,omitempty"`
+	// AllowNodeRemoval accepts that a Replace removes Nodes whose machines Cluster API then deletes.
+	AllowNodeRemoval bool `json:"allowNodeRemoval,omitempty"`
 	// IncludeControlPlanes names recreated or deleted control planes that are restored too, as namespace/name or name.
 	IncludeControlPlanes []string `json:"includeControlPlanes,omitempty"`
 	// EmptyControlPlanes names the control planes that a Replace may empty, as namespace/name.
@@ -138,6 +144,10 @@ type Review struct {
 
 	// Purge lists the deleted control planes whose keys a Replace has yet to delete from the restored etcd.
 	Purge []DeletedControlPlane `json:"purge,omitempty"`
+	// Unowned lists the control planes that do not exist, and whose keys a Replace leaves in etcd unasked.
+	Unowned []DeletedControlPlane `json:"unowned,omitempty"`
+	// Emptied are the control planes of which the snapshot of a Replace has no keys.
+	Emptied Names `json:"emptied,omitzero"`
 }
 
 // DeletedControlPlane is a control plane that was deleted after the backup.
@@ -146,9 +156,17 @@ type DeletedControlPlane struct {
 	Prefix string `json:"prefix"` // with both slashes
 }
 
+// String returns the prefix, and the name if that is known.
+func (d DeletedControlPlane) String() string {
+	if d.Name == d.Prefix {
+		return d.Prefix
+	}
+	return d.Prefix + " (" + d.Name + ")"
+}
+
 // Guards are the protections of control planes that apply to a Replace. They are chosen when the restore begins.
 type Guards struct {
-	// Neighbors refuses to empty a control plane, and deletes the keys of deleted ones.
+	// Neighbors refuses to empty a control plane or to remove its Nodes, and deletes the keys of deleted ones.
 	Neighbors bool `json:"neighbors,omitempty"`
 	// SharedKey refuses a safety snapshot under the platform's key, if the etcd's Plans do not use that key.
 	SharedKey bool `json:"sharedKey,omitempty"`

@@ -16,6 +16,9 @@ import (
 // MaxHistory bounds the restore history.
 const MaxHistory = 50
 
+// maxUnowned bounds HistoryEntry.Unowned.
+const maxUnowned = 100
+
 // HistoryEntry is a successful restore. It is stored in an annotation of the EtcdCluster, so that it outlives its
 // RestoreJob. It omits most options, because changing an option in Git is not a request to restore old data again.
 type HistoryEntry struct {
@@ -28,6 +31,8 @@ type HistoryEntry struct {
 	// CreatedCluster is the UID of the EtcdCluster that the restore has created. It is empty for the method Live, and
 	// if an API server did not become ready. A stored entry may lack it.
 	CreatedCluster types.UID `json:"createdCluster,omitempty"`
+	// Unowned are prefixes that a Replace has brought back without their control planes.
+	Unowned []checkpoint.DeletedControlPlane `json:"unowned,omitempty"`
 }
 
 // Same reports whether two entries have the same job name and Backup. For the job of a Kubernetes application, it
@@ -101,6 +106,13 @@ func AddToHistory(cluster *unstructured.Unstructured, cp *checkpoint.Checkpoint,
 		entry.CreatedCluster = cluster.GetUID()
 	}
 	history := slices.DeleteFunc(History(cluster), entry.Same)
+	if cp.Findings != nil && len(cp.Findings.Unowned) > 0 {
+		// The earlier entries describe data that this restore has replaced.
+		for i := range history {
+			history[i].Unowned = nil
+		}
+		entry.Unowned = cp.Findings.Unowned[:min(len(cp.Findings.Unowned), maxUnowned)]
+	}
 	history = append(history, *entry)
 
 	raw, err := json.Marshal(trimHistory(history))

@@ -102,8 +102,11 @@ func (s Survey) refusalFor(b blocker) *checkpoint.Refusal {
 	return &checkpoint.Refusal{Reason: b.reason, Message: b.describe(blocked)}
 }
 
-// isBlocked reports whether any blocker keeps a live restore from writing a control plane's keys.
+// isBlocked reports whether a live restore of all control planes leaves a control plane's keys unwritten.
 func (s Survey) isBlocked(plane controlPlane) bool {
+	if s.isSuperseded(plane) {
+		return true
+	}
 	for _, b := range liveBlockers {
 		if b.applies(s, plane) {
 			return true
@@ -139,7 +142,7 @@ func (s Survey) skipWarnings() []string {
 	for _, b := range liveBlockers {
 		var skipped report.Names
 		for _, plane := range s.controlPlanes {
-			if !s.Writes(plane.root) && b.applies(s, plane) {
+			if !s.Writes(plane.root) && b.applies(s, plane) && !s.isSuperseded(plane) {
 				skipped.Add(plane.name())
 			}
 		}

@@ -38,6 +38,8 @@ type controlPlane struct {
 	current *kamajiv1alpha1.TenantControlPlane
 	// atBackup is the Backup's entry for the restored keys. It is empty if the Backup has no such entry.
 	atBackup checkpoint.OriginControlPlane
+	// previousRoot is set if the state is stateAbsent, and the Backup has a predecessor below this other root.
+	previousRoot backupstrategy.Schema
 	// stoppedByCozystack means that a restore of Cozystack's has not finished. It is set only for a partial restore.
 	stoppedByCozystack bool
 }
@@ -54,6 +56,9 @@ func (p controlPlane) name() string {
 func (p controlPlane) usesThisEtcd() bool {
 	return p.state != stateDeleted && p.state != stateMoved
 }
+
+// hasNewPrefix reports whether the control plane has the name of one in the Backup, but another prefix.
+func (p controlPlane) hasNewPrefix() bool { return p.previousRoot != "" }
 
 // isMigrating reports whether Kamaji is copying the control plane's keys to another DataStore, or is about to.
 func (p controlPlane) isMigrating() bool {

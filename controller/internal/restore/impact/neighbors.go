@@ -3,14 +3,12 @@ package impact
 import (
 	"slices"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // A Replace cannot leave out a prefix. This file finds the control planes that it would harm because they were created
-// or deleted after the backup.
+// after the backup.
 
 // AtRisk returns the prefixes of the control planes that the snapshot lacks, by name, unless the restore may empty them.
 func (s Survey) AtRisk() map[string]string {
@@ -31,64 +29,18 @@ func (s Survey) AtRisk() map[string]string {
 	return prefixes
 }
 
-// Purgeable returns the deleted control planes whose keys a Replace deletes from the restored etcd, so that a later
-// control plane of the same name does not get them.
-func (s Survey) Purgeable() []checkpoint.DeletedControlPlane {
-	var deleted []checkpoint.DeletedControlPlane
-	for _, plane := range s.controlPlanes {
-		if s.isPurgeable(plane) {
-			deleted = append(deleted, checkpoint.DeletedControlPlane{Name: plane.name(), Prefix: plane.root.Prefix()})
-		}
-	}
-	return deleted
-}
+// guardsNeighbors reports whether the restore is a Replace that a user has started to get older data. The return to a safety
+// snapshot, a migration, a quorum recovery and the command recover are not.
+func (s Survey) guardsNeighbors() bool { return s.cp.Guards.Neighbors && !s.cp.Origin.SafetySnapshot }
 
-func (s Survey) isPurgeable(plane controlPlane) bool {
-	if plane.state != stateDeleted || s.isExplicitlyIncluded(plane) || !s.absenceShowsDeletion() {
-		return false
-	}
-	wasVacant := slices.Contains(s.findings.VacantRoots, string(plane.root))
-	hasNoOwner := s.ownersAreGone(plane.root) && !s.mayBeClaimed(plane)
-	return wasVacant && s.isListedRoot(plane.root) && hasNoOwner
-}
-
-// absenceShowsDeletion reports whether keys that the running etcd lacks were deleted on purpose. That is unknown if
-// etcd was installed again or has lost data, even if no backup has noticed the loss yet.
-func (s Survey) absenceShowsDeletion() bool {
-	if !s.cp.Guards.Neighbors || s.cp.Origin.SafetySnapshot {
-		return false
-	}
+// continuesBackup reports whether the running etcd has gone on from the restored state. It has not if it was installed
+// again or has lost data, even if no backup has noticed the loss yet.
+func (s Survey) continuesBackup() bool {
 	restoredRevision := s.cp.Revision
 	if point := s.cp.Source.Log; point != nil {
 		restoredRevision = point.Revision
 	}
 	return s.cp.PreviousLineage == s.cp.Lineage && s.findings.LiveRevision >= restoredRevision
-}
-
-// ownersAreGone reports whether the Backup records the UID of each control plane with a root, and none of them exists.
-func (s Survey) ownersAreGone(root backupstrategy.Schema) bool {
-	recorded := false
-	for _, entry := range s.cp.Origin.ControlPlanes {
-		if entry.Schema != root {
-			continue
-		}
-		hasUID := func(tcp kamajiv1alpha1.TenantControlPlane) bool { return string(tcp.UID) == entry.UID }
-		if entry.UID == "" || slices.ContainsFunc(s.all, hasUID) {
-			return false
-		}
-		recorded = true
-	}
-	return recorded
-}
-
-// mayBeClaimed reports whether a control plane has the root of a deleted one, and may use this etcd although it names
-// none of its current DataStores: it has no DataStore yet, or the one that the Backup records.
-func (s Survey) mayBeClaimed(deleted controlPlane) bool {
-	return slices.ContainsFunc(s.all, func(tcp kamajiv1alpha1.TenantControlPlane) bool {
-		stores := kamaji.DataStoresUsedBy(&tcp)
-		mayUseEtcd := len(stores) == 0 || slices.Contains(stores, deleted.atBackup.DataStore)
-		return mayUseEtcd && kamaji.SchemaOf(&tcp) == deleted.root
-	})
 }
 
 // Existing returns the control planes that refer to a DataStore on this etcd.

@@ -33,7 +33,9 @@ func (b *afterBackup) add(schema, dataStore string) *kamajiv1alpha1.TenantContro
 	return &b.all[len(b.all)-1]
 }
 
-func (b *afterBackup) survey() Survey { return NewSurvey(&b.cp, &b.findings, []string{"here"}, b.all) }
+func (b *afterBackup) survey() Survey {
+	return NewSurvey(restoreJob(""), &b.cp, &b.findings, []string{"here"}, b.all)
+}
 
 func TestOnlyThePrefixOfAControlPlaneThatIsKnownToBeDeletedIsPurged(t *testing.T) {
 	b := newAfterBackup()

@@ -8,7 +8,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
@@ -32,7 +31,7 @@ func refuse(reason, format string, args ...any) *checkpoint.Refusal {
 }
 
 // checkOrigin applies to the restore of a single control plane. It refuses the restore if the snapshot's keys belong to
-// another control plane, or if they are below another prefix than the options say.
+// another control plane.
 func (s Survey) checkOrigin() *checkpoint.Refusal {
 	plane, found := s.namedControlPlane()
 	if !found {
@@ -42,10 +41,7 @@ func (s Survey) checkOrigin() *checkpoint.Refusal {
 	if refusal := s.checkControlPlaneUID(plane); refusal != nil {
 		return refusal
 	}
-	if refusal := s.checkFromPrefix(plane); refusal != nil {
-		return refusal
-	}
-	return s.checkForPredecessor(plane)
+	return s.checkFromPrefix(plane)
 }
 
 // checkControlPlaneUID enforces the option controlPlaneUID, which keeps a Kubernetes application from reaching the data
@@ -95,23 +91,6 @@ func (s Survey) checkFromPrefix(plane controlPlane) *checkpoint.Refusal {
 			fromPrefix, plane.name())
 	}
 	return nil
-}
-
-// checkForPredecessor points the user to the option fromPrefix if the snapshot lacks a control plane's prefix, but has
-// a control plane of the same name below another prefix.
-func (s Survey) checkForPredecessor(plane controlPlane) *checkpoint.Refusal {
-	if plane.state != stateAbsent {
-		return nil
-	}
-
-	predecessor, found := life.Of(plane.current).PredecessorIn(s.cp.Origin.Identities())
-	if !found {
-		return nil
-	}
-	return refuse(backupsv1alpha1.ReasonPrefixNotFound,
-		"the snapshot has no key below %s, but it has a predecessor of %s. "+
-			"To restore its data and Secrets, set spec.options.fromPrefix to %s",
-		s.cp.Prefix, plane.name(), predecessor.Schema.Prefix())
 }
 
 // checkEncryptionAllowsMove refuses the option fromPrefix for values that cannot be decrypted below another prefix. The

@@ -31,10 +31,10 @@ func (s Survey) Refusal() *checkpoint.Refusal {
 
 	// A restore of all control planes skips the blocked ones. It is refused only if it would skip everything.
 	if s.cp.AllControlPlanes() && s.writesAnyRoot() {
-		return nil
+		return s.checkNewPrefix()
 	}
 
-	if refusal := s.checkOrigin(); refusal != nil {
+	if refusal := cmp.Or(s.checkOrigin(), s.checkNewPrefix()); refusal != nil {
 		return refusal
 	}
 	for _, b := range liveBlockers {
@@ -71,7 +71,11 @@ func (s Survey) Review(facts database.Facts) checkpoint.Review {
 
 	if review.Refusal == nil {
 		review.Warn(s.skipWarnings()...)
+		if s.cp.Live() || s.guardsNeighbors() {
+			review.Warn(s.NewPrefixAdvice())
+		}
 		review.Purge = s.Purgeable()
+		review.Unowned = s.Unowned()
 		s.warnAboutPredecessors(&review)
 	}
 	warnAbout(&review, s.namesWhere(servesWithoutData),
@@ -83,6 +87,8 @@ func (s Survey) Review(facts database.Facts) checkpoint.Review {
 			"and expect add-ons to be those of the Backup")
 
 	if !s.cp.Live() {
+		review.Emptied = checkpoint.Names(s.ControlPlanes().Lost)
+		s.warnAboutUnusedKeys(&review)
 		s.warnAboutBlockers(&review)
 		s.warnAboutTokens(&review)
 		s.reviewNodes(&review, facts)
@@ -140,13 +146,6 @@ func (s Survey) minorVersionChanges() report.Names {
 // warnAboutBlockers warns about blocked control planes. The method Replace restores them anyway, because it cannot
 // leave out a prefix.
 func (s Survey) warnAboutBlockers(review *checkpoint.Review) {
-	if s.replaceRewindsHistory() {
-		staysUnused := func(s Survey, plane controlPlane) bool {
-			return deletedBlocker.applies(s, plane) && !s.isPurgeable(plane)
-		}
-		warnAbout(review, s.namesWhere(staysUnused), deletedBlocker.problem+
-			". They are restored, and a control plane that is created with that prefix gets them")
-	}
 	warnAbout(review, s.namesWhere(migratingBlocker.applies), migratingBlocker.problem+
 		", and would copy a mix of old and new keys. "+migratingBlocker.remedy)
 	warnAbout(review, s.namesWhere(halfRestoredBlocker.applies), halfRestoredBlocker.problem+

@@ -43,7 +43,7 @@ func newFixture(prefix string, changes ...func(*fixture)) *fixture {
 }
 
 func (s *fixture) survey() Survey {
-	return NewSurvey(&s.cp, report.NewFindings(s.facts, report.Live{}), []string{"ds"}, s.now)
+	return NewSurvey(restoreJob(""), &s.cp, report.NewFindings(s.facts, report.Live{}), []string{"ds"}, s.now)
 }
 
 func TestWhichControlPlanesARestoreMayTouch(t *testing.T) {
@@ -95,7 +95,7 @@ func TestWhichControlPlanesARestoreMayTouch(t *testing.T) {
 		{name: "imported older Backup", prefix: all, changes: changes{withoutUID, younger}, skipped: true, warning: "predecessor"},
 		{name: "not on this etcd at the backup", prefix: all, changes: changes{notListed}, skipped: true, warning: "predecessor"},
 		{name: "deleted", prefix: all, changes: changes{deleted}, skipped: true, warning: "uses the keys of a/kube"},
-		{name: "deleted, Replace", prefix: replace, changes: changes{deleted}, warning: "uses the keys of a/kube"},
+		{name: "deleted, Replace", prefix: replace, changes: changes{deleted}, warning: "uses the keys of /a_kube/ (a/kube)"},
 		{name: "deleted, older Backup", prefix: all, changes: changes{deleted, withoutOrigin}, skipped: true, warning: "of /a_kube/"},
 		{name: "deleted and named", prefix: named, changes: changes{deleted}},
 		{name: "deleted and included", prefix: all, changes: changes{deleted, included}},

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
@@ -26,6 +27,8 @@ const defaultRoot = "registry"
 
 // Survey matches the prefixes in a snapshot with the control planes that exist now.
 type Survey struct {
+	// job is the restore that the commands in messages repeat.
+	job *backupsv1alpha1.RestoreJob
 	// cp has the job's options and what the Backup says about its origin. findings lists the roots in the snapshot,
 	// which are the first path segments of its keys.
 	cp       *checkpoint.Checkpoint
@@ -36,6 +39,8 @@ type Survey struct {
 	all []kamajiv1alpha1.TenantControlPlane
 	// controlPlanes are the control planes that the restore's options cover.
 	controlPlanes []controlPlane
+	// successors are the control planes with a new prefix, whether or not the options cover them.
+	successors []controlPlane
 	// skippedPrefixes are the prefixes that a live restore of all control planes leaves unchanged.
 	skippedPrefixes []string
 	// fromPrefixUser names the control plane that still uses the prefix in the option fromPrefix, if there is one.
@@ -46,7 +51,8 @@ type Survey struct {
 // prefixes in a restore's snapshot. It reads the TenantControlPlanes only if Kamaji uses the etcd, or did so at the
 // time of the backup.
 func ReadSurvey(
-	ctx context.Context, finder *kamaji.Finder, cp *checkpoint.Checkpoint, findings *checkpoint.Findings,
+	ctx context.Context, finder *kamaji.Finder,
+	job *backupsv1alpha1.RestoreJob, cp *checkpoint.Checkpoint, findings *checkpoint.Findings,
 ) (Survey, error) {
 	stores, err := finder.DataStores(ctx, cp.Job.Namespace, cp.Application)
 	if err != nil {
@@ -61,16 +67,18 @@ func ReadSurvey(
 			return Survey{}, err
 		}
 	}
-	s := NewSurvey(cp, findings, kamaji.DataStoreNames(stores), all)
+	s := NewSurvey(job, cp, findings, kamaji.DataStoreNames(stores), all)
 	return s, s.readUnfinishedRestores(ctx, finder.Reader)
 }
 
 // NewSurvey returns the Survey of a restore. stores are the names of the DataStores on the etcd, and all are the
 // TenantControlPlanes of all DataStores.
 func NewSurvey(
-	cp *checkpoint.Checkpoint, findings *checkpoint.Findings, stores []string, all []kamajiv1alpha1.TenantControlPlane,
+	job *backupsv1alpha1.RestoreJob, cp *checkpoint.Checkpoint, findings *checkpoint.Findings,
+	stores []string, all []kamajiv1alpha1.TenantControlPlane,
 ) Survey {
 	s := Survey{
+		job:            job,
 		cp:             cp,
 		findings:       findings,
 		dataStores:     stores,
@@ -83,6 +91,9 @@ func NewSurvey(
 	for i := range users {
 		plane := s.currentControlPlane(&users[i])
 		usedRoots[plane.root] = true
+		if plane.hasNewPrefix() {
+			s.successors = append(s.successors, plane)
+		}
 		s.controlPlanes = append(s.controlPlanes, plane)
 	}
 	for _, root := range s.controlPlaneRoots() {
@@ -105,6 +116,7 @@ func (s Survey) currentControlPlane(current *kamajiv1alpha1.TenantControlPlane) 
 	plane.atBackup = s.backupEntry(rootInSnapshot, plane.name())
 	plane.atBackup = s.entryAtTarget(plane)
 	plane.state = s.stateOf(plane)
+	plane.previousRoot = s.previousRootOf(plane)
 	return plane
 }
 

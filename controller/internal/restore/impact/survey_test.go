@@ -50,7 +50,7 @@ func TestControlPlanesAreClassified(t *testing.T) {
 	}
 	f := &checkpoint.Findings{Roots: []string{"a_by_override", "a_by_status", "a_kept", "b_again", "gone_1", "mine", "right"}}
 	cp := &checkpoint.Checkpoint{TakenAt: metav1.NewTime(taken)}
-	c := NewSurvey(cp, f, []string{"ds"}, all).ControlPlanes()
+	c := NewSurvey(nil, cp, f, []string{"ds"}, all).ControlPlanes()
 	require.Equal(t, 7, c.Affected.Count)
 	require.Equal(t, []string{"b/young"}, c.Lost.Names)
 	require.Equal(t, []string{"b/again"}, c.Replaced.Names)
@@ -58,8 +58,8 @@ func TestControlPlanesAreClassified(t *testing.T) {
 	require.Zero(t, c.Unknown.Count)
 
 	f.MoreRoots = true
-	c = NewSurvey(cp, f, []string{"ds"}, all).ControlPlanes()
+	c = NewSurvey(nil, cp, f, []string{"ds"}, all).ControlPlanes()
 	require.Equal(t, []string{"b/young"}, c.Unknown.Names)
 	require.Zero(t, c.Lost.Count, "a control plane that may be unlisted is not reported as lost")
-	require.Zero(t, NewSurvey(cp, f, nil, nil).ControlPlanes().Deleted.Count, "without a DataStore the keys have no known owner")
+	require.Zero(t, NewSurvey(nil, cp, f, nil, nil).ControlPlanes().Deleted.Count, "without a DataStore the keys have no known owner")
 }

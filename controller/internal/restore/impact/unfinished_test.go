@@ -68,7 +68,7 @@ func TestOnlyAWholeRestoreMayFollowCozystacksUnfinishedOne(t *testing.T) {
 		finder := &kamaji.Finder{}
 		finder.Reader.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(store, &s.now[0], owner).Build()
 
-		survey, err := ReadSurvey(t.Context(), finder, &s.cp, report.NewFindings(s.facts, report.Live{}))
+		survey, err := ReadSurvey(t.Context(), finder, restoreJob(""), &s.cp, report.NewFindings(s.facts, report.Live{}))
 		require.NoError(t, err, name)
 		if refusal := survey.Refusal(); c.refused {
 			require.NotNil(t, refusal, name)

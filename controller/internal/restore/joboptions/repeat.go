@@ -12,19 +12,35 @@ import (
 
 // ReplaceCommand returns the command that repeats a Replace, with more names in a list option.
 func ReplaceCommand(job *backupsv1alpha1.RestoreJob, option string, names []string) string {
-	options := Fields{}
-	maps.Copy(options, FieldsOf(job))
-	options[Method] = "Replace"
-	options[option] = slices.Concat(options.Names(option), names)
-	return commandFor(job, options)
+	return ReplaceCommandWith(job, option, slices.Concat(FieldsOf(job).Names(option), names))
 }
 
 // ReplaceCommandWithoutSafety returns the command that repeats a Replace without a safety snapshot.
 func ReplaceCommandWithoutSafety(job *backupsv1alpha1.RestoreJob) string {
+	return ReplaceCommandWith(job, SafetySnapshot, false)
+}
+
+// ReplaceCommandWith returns the command that repeats a Replace, with another value for one option.
+func ReplaceCommandWith(job *backupsv1alpha1.RestoreJob, option string, value any) string {
 	options := Fields{}
 	maps.Copy(options, FieldsOf(job))
 	options[Method] = "Replace"
-	options[SafetySnapshot] = false
+	options[option] = value
+	return commandFor(job, options)
+}
+
+// FromPrefixCommand returns the command that gives a control plane all keys that its predecessor has in a job's state.
+func FromPrefixCommand(job *backupsv1alpha1.RestoreJob, controlPlane, prefix string) string {
+	options := liveOptions(job)
+	for _, option := range All {
+		if option.methods == liveOnly {
+			delete(options, option.Name)
+		}
+	}
+	delete(options, Method)
+	delete(options, IncludeControlPlanes)
+	options[ControlPlane] = controlPlane
+	options[FromPrefix] = prefix
 	return commandFor(job, options)
 }
 

@@ -14,6 +14,7 @@ const (
 	EmptyControlPlanes         = "emptyControlPlanes"
 	Method                     = "method"
 	AllowVolumeDeletion        = "allowVolumeDeletion"
+	AllowNodeRemoval           = "allowNodeRemoval"
 	RequireEmpty               = "requireEmpty"
 	SafetySnapshot             = "safetySnapshot"
 	PauseControlPlane          = "pauseControlPlane"
@@ -204,6 +205,11 @@ var All = []Option{
 		Name: EmptyControlPlanes, Flag: "empty-control-planes", Type: List, methods: replaceOnly,
 		Usage:  "Replace: empty these control planes, as `namespace/name`, if the snapshot lacks them",
 		decode: decodeEmptyControlPlanes,
+	},
+	{
+		Name: AllowNodeRemoval, Flag: "allow-node-removal", Type: OffByDefault, methods: replaceOnly,
+		Usage:  "Replace: only warn if Cluster API would then delete the machines of newer Nodes",
+		decode: boolean(func(o *decodedOptions, v bool) { o.AllowNodeRemoval = v }),
 	},
 	{
 		Name: "allowOtherMinor", Flag: "allow-other-minor", Type: OffByDefault, methods: replaceOnly,

@@ -1,13 +1,16 @@
 package keysync
 
 import (
+	"bytes"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -17,6 +20,8 @@ import (
 type ReplacePass struct {
 	// Count receives each live key.
 	Count func(key []byte)
+	// MachineNodes are some of the Nodes of Cluster API that Inspect has found only in the running etcd, as root/name.
+	MachineNodes []string
 	// counted are the spans that Inspect has read.
 	counted []span
 	deleted deletedObjects
@@ -40,7 +45,10 @@ func (p *ReplacePass) Inspect(
 		if withLiveKeys {
 			live = observing(readEtcd(ctx, s.space, keys), p.startSpan(keys.from))
 		}
-		deleted := func(key []byte) { p.deleted.add(s.splitKey(key)) }
+		deleted := func(entry keyspace.Entry) {
+			p.deleted.add(s.splitKey(entry.Key))
+			p.noteMachineNode(prefix, entry)
+		}
 		found, err := selection.InspectReplace(prefix, snapshot(ctx, keys.from, keys.to), live, deleted)
 		if err == nil {
 			s.mergeFindings(&all, prefix, found, allowVolumeDeletion)
@@ -59,6 +67,23 @@ func (p *ReplacePass) Inspect(
 		}
 	}
 	return all, unchecked, err
+}
+
+// These keep the list of MachineNodes small enough for a checkpoint.
+const (
+	maxMachineNodes = 500
+	maxNodeKeyBytes = 400
+)
+
+// noteMachineNode takes a key below a control plane's prefix that the restore deletes.
+func (p *ReplacePass) noteMachineNode(prefix string, entry keyspace.Entry) {
+	name, isNode := bytes.CutPrefix(entry.Key[len(prefix):], []byte(kube.NodesFolder))
+	if !isNode || len(p.MachineNodes) == maxMachineNodes || len(entry.Key) > maxNodeKeyBytes {
+		return
+	}
+	if value, err := entry.Value(); err != nil || kube.MayHaveMachine(value) {
+		p.MachineNodes = append(p.MachineNodes, strings.TrimPrefix(prefix, "/")+string(name))
+	}
 }
 
 // noEntries is the empty sequence of keys.

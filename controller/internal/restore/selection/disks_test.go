@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	. "github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube/kubetest"
 )
@@ -98,7 +99,7 @@ func TestAVolumeWhoseKeyHasAnExtraSegmentIsChecked(t *testing.T) {
 	then := Encode(t, false, Objects{data.Terminating(), misplaced(Volume("pv", "data", "Delete", "Bound"))})
 	now := Encode(t, false, Objects{data, misplaced(Volume("pv", "data", "Retain", "Bound"))})
 
-	found, err := InspectReplace(Prefix, then.Range(nil, nil), now.Range(nil, nil), func([]byte) {})
+	found, err := InspectReplace(Prefix, then.Range(nil, nil), now.Range(nil, nil), func(keyspace.Entry) {})
 	require.NoError(t, err)
 	require.Regexp(t, "^VolumeAtRisk: the disk of PersistentVolume pv ", refusalOf(found))
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	. "github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube/kubetest"
 )
@@ -26,7 +27,7 @@ func TestAnEncryptedHelmReleaseReturnsWithTheCommandThatRepairsIt(t *testing.T) 
 func TestAnEncryptedNamespaceReturnsWithAWarning(t *testing.T) {
 	warningsFor := func(then Stored, now ...Stored) string {
 		snapshot, live := Encode(t, false, Objects{then}), Encode(t, false, now)
-		found, err := InspectReplace(Prefix, snapshot.Range(nil, nil), live.Range(nil, nil), func([]byte) {})
+		found, err := InspectReplace(Prefix, snapshot.Range(nil, nil), live.Range(nil, nil), func(keyspace.Entry) {})
 		assert.NoError(t, err)
 		return strings.Join(found.Warnings, "\n")
 	}

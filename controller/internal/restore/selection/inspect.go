@@ -125,12 +125,12 @@ func newInspection(f *Filter) *inspection {
 // InspectReplace checks a control plane whose keys are all replaced. Its findings withhold no key. It calls deleted for
 // each key that only the running etcd has.
 func InspectReplace(
-	prefix string, snapshot, live iter.Seq2[keyspace.Entry, error], deleted func(key []byte),
+	prefix string, snapshot, live iter.Seq2[keyspace.Entry, error], deleted func(keyspace.Entry),
 ) (Findings, error) {
 	f := &Filter{prefix: prefix, whole: true, methodReplace: true}
 	writesAll := func(change keyspace.Change) bool {
 		if change.Verdict == keyspace.Vanishes {
-			deleted(change.Key)
+			deleted(change.Now)
 		}
 		return true
 	}

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	. "github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube/kubetest"
 )
@@ -116,7 +117,7 @@ func TestAllMethodsCheckDisksAndVersions(t *testing.T) {
 		if c.selected == "-" {
 			then := Encode(t, false, c.then)
 			now := Encode(t, false, c.now)
-			found, err := InspectReplace(Prefix, then.Range(nil, nil), now.Range(nil, nil), func([]byte) {})
+			found, err := InspectReplace(Prefix, then.Range(nil, nil), now.Range(nil, nil), func(keyspace.Entry) {})
 			require.NoError(t, err)
 			require.Regexp(t, c.want, refusalOf(found), c.name)
 		}

@@ -88,7 +88,7 @@ func announcePurge(job *backupsv1alpha1.RestoreJob, found *checkpoint.Findings) 
 func describeDeleted(all []checkpoint.DeletedControlPlane) string {
 	var described []string
 	for _, deleted := range all {
-		described = append(described, deleted.Prefix+" ("+deleted.Name+")")
+		described = append(described, deleted.String())
 	}
 	return text.Some(described, maxMessageNames)
 }
@@ -124,6 +124,7 @@ func purge(ctx context.Context, rc *steps.Context) error {
 	// Copies of the checkpoint share the findings, so they must not be changed in place.
 	found := *cp.Findings
 	found.Purge = nil
+	found.Unowned = slices.Concat(found.Unowned, kept)
 	found.Warnings = slices.DeleteFunc(slices.Clone(found.Warnings), func(warning checkpoint.Note) bool {
 		return warning.Code == checkpoint.CodePurgePlanned
 	})
@@ -136,7 +137,7 @@ func purge(ctx context.Context, rc *steps.Context) error {
 // itself checks that no API server has started there since the restore.
 func purgePrefix(ctx context.Context, rc *steps.Context, deleted checkpoint.DeletedControlPlane) error {
 	cp := rc.Checkpoint
-	survey, err := impact.ReadSurvey(ctx, rc.Finder(), cp, cp.Findings)
+	survey, err := impact.ReadSurvey(ctx, rc.Finder(), rc.Job, cp, cp.Findings)
 	if err != nil {
 		return err
 	}

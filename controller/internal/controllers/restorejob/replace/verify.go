@@ -54,7 +54,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		defer listing.close()
 
 		var objectReview checkpoint.Review
-		var deletedNames, notWhole []string
+		var deletedNames, machineNodes, notWhole []string
 		whole := wholeRoots{}
 		vacant := newVacantRoots(reviewer.Checkpoint.Origin)
 		review := func(facts database.Facts, snapshot verifier.Keys, addLiveKey func([]byte)) {
@@ -65,7 +65,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 				vacant.observe(key)
 			}}
 			objectReview = reviewObjects(ctx, reviewer, pass, snapshot, facts.Kubernetes, listing.Live.Member)
-			deletedNames = pass.DeletedNames()
+			deletedNames, machineNodes = pass.DeletedNames(), pass.MachineNodes
 			listing.countRest(ctx, pass)
 			notWhole = whole.notWholeIn(ctx, snapshot, facts)
 		}
@@ -83,6 +83,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 
 		findings := report.NewFindings(facts, listing.Live)
 		findings.NotWholeRoots = notWhole
+		findings.MachineNodes = machineNodes
 		if findings.Deleted != nil {
 			findings.Deleted.Names = deletedNames
 		}
@@ -92,6 +93,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		if listing.Keys != nil {
 			findings.LiveAuth = liveAuth(ctx, rc, cluster)
 		}
+		reviewer.Checkpoint.Verified = &verified
 		if err := reviewer.Review(ctx, facts, findings); err != nil {
 			return nil, err
 		}

@@ -70,7 +70,7 @@ func decideSucceeded(s state.Observed) Decision {
 // resultOf returns the sentences of a successful job's final message, up to its warnings.
 func resultOf(s state.Observed) []checkpoint.Note {
 	outcome := s.Checkpoint.Outcome
-	result := []checkpoint.Note{{Code: checkpoint.CodeOutcome, Text: outcome.Message + aftermathNote(s)}}
+	result := []checkpoint.Note{{Code: checkpoint.CodeOutcome, Text: outcome.Message + emptiedNote(s.Checkpoint) + aftermathNote(s)}}
 	if outcome.KeepSecret != "" {
 		result = append(result, checkpoint.Note{Code: checkpoint.CodeKeepSecret, Text: outcome.KeepSecret})
 	}

@@ -22,11 +22,16 @@ func (r Reviewer) BeforePredecessorsDeletion(ctx context.Context) string {
 }
 
 func (r Reviewer) predecessorAdvice(ctx context.Context) (string, error) {
-	cp := r.Checkpoint
-	logs, _, err := changelogstate.Get(ctx, r.Uncached, r.Checkpoints.Namespace, cp.Job.Namespace, cp.Application)
+	resolver, err := r.resolver(ctx)
 	if err != nil {
 		return "", err
 	}
-	resolver := targets.Resolver{Clients: r.targetClients(r.restore), Checkpoint: cp, Logs: logs, Cluster: r.cluster}
 	return resolver.PredecessorAdvice(ctx)
+}
+
+// resolver returns a Resolver that reads the etcd's Backups and change logs.
+func (r Reviewer) resolver(ctx context.Context) (targets.Resolver, error) {
+	cp := r.Checkpoint
+	logs, _, err := changelogstate.Get(ctx, r.Uncached, r.Checkpoints.Namespace, cp.Job.Namespace, cp.Application)
+	return targets.Resolver{Clients: r.targetClients(r.restore), Checkpoint: cp, Logs: logs, Cluster: r.cluster}, err
 }

@@ -91,7 +91,7 @@ func (rc *Context) buildReport(ctx context.Context) (report.Report, error) {
 
 // addControlPlanes lists the control planes by what the restore does to them. A failed read is noted in the report.
 func (rc *Context) addControlPlanes(ctx context.Context, content *report.Report) {
-	survey, err := impact.ReadSurvey(ctx, rc.Finder(), rc.Checkpoint, rc.Checkpoint.Findings)
+	survey, err := impact.ReadSurvey(ctx, rc.Finder(), rc.Job, rc.Checkpoint, rc.Checkpoint.Findings)
 	if err != nil {
 		content.ControlPlanes.Error = status.Brief(err.Error())
 		return

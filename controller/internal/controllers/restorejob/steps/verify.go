@@ -72,6 +72,7 @@ const ListTimeout = 3 * time.Minute
 type Reviewer struct {
 	*Tools
 	Checkpoint checkpoint.Checkpoint
+	job        *backupsv1alpha1.RestoreJob
 	// cluster is the running EtcdCluster, or nil.
 	cluster *unstructured.Unstructured
 	restore verifier.Restore
@@ -79,7 +80,9 @@ type Reviewer struct {
 
 // NewReviewer returns a Reviewer for this restore.
 func (rc *Context) NewReviewer() Reviewer {
-	return Reviewer{Tools: rc.Tools, Checkpoint: *rc.Checkpoint, cluster: rc.Cluster.DeepCopy(), restore: rc.Restore()}
+	return Reviewer{
+		Tools: rc.Tools, Checkpoint: *rc.Checkpoint, job: rc.Job.DeepCopy(), cluster: rc.Cluster.DeepCopy(), restore: rc.Restore(),
+	}
 }
 
 // Exceptions returns the control planes that a live restore skips, and those that were recreated since the backup. Only
@@ -89,7 +92,7 @@ func (r Reviewer) Exceptions(ctx context.Context, facts database.Facts) (keysync
 	var noLiveKeys report.Live
 	snapshotFindings := report.NewFindings(facts, noLiveKeys)
 
-	survey, err := impact.ReadSurvey(ctx, r.Finder(), &r.Checkpoint, snapshotFindings)
+	survey, err := impact.ReadSurvey(ctx, r.Finder(), r.job, &r.Checkpoint, snapshotFindings)
 	if err != nil {
 		return keysync.Exceptions{}, err
 	}
@@ -99,7 +102,7 @@ func (r Reviewer) Exceptions(ctx context.Context, facts database.Facts) (keysync
 // Review checks the control planes and their encryption keys against the snapshot, and adds its warnings and any
 // refusal to the findings.
 func (r Reviewer) Review(ctx context.Context, facts database.Facts, found *checkpoint.Findings) error {
-	survey, err := impact.ReadSurvey(ctx, r.Finder(), &r.Checkpoint, found)
+	survey, err := impact.ReadSurvey(ctx, r.Finder(), r.job, &r.Checkpoint, found)
 	if err != nil {
 		// Only this review finds the deleted control planes. The authentication setting is known only with a quorum.
 		guardsNeighbors := r.Checkpoint.Guards.Neighbors && found.LiveAuth != nil
@@ -110,6 +113,7 @@ func (r Reviewer) Review(ctx context.Context, facts database.Facts, found *check
 		found.Warn("the control planes, their Nodes and encryption keys were not checked: " + status.Brief(err.Error()))
 		return nil
 	}
+	found.DeletedUIDs = r.deletedAmong(ctx, survey.LackingEvidence())
 	found.Review = survey.Review(facts)
 
 	// With the option unwritten, the snapshot has the same data as the running etcd. So the API servers need no new
@@ -137,7 +141,7 @@ func (rc *Context) CheckReview(ctx context.Context) (*observed.Problem, error) {
 
 	// A live restore repeats the review until its first write, because a control plane may be recreated or start to
 	// migrate while the safety snapshot is taken.
-	survey, err := impact.ReadSurvey(ctx, rc.Finder(), rc.Checkpoint, found)
+	survey, err := impact.ReadSurvey(ctx, rc.Finder(), rc.Job, rc.Checkpoint, found)
 	if err != nil {
 		return nil, err
 	}
