@@ -16,8 +16,10 @@ func TestTheRunsForADeletedEtcdDoNotPileUp(t *testing.T) {
 	require.NoError(t, s.Delete(t.Context(), s.getCluster()))
 	manual := s.job("manual")
 	s.converge(manual)
-	plan := &backupsv1alpha1.Plan{Namespace: s.namespace, Name: "nightly", UID: "nightly"}
+	plan := &backupsv1alpha1.Plan{Namespace: s.namespace, Name: "nightly"}
 	plan.Spec.ApplicationRef, plan.Spec.BackupClassName = manual.Spec.ApplicationRef, manual.Spec.BackupClassName
+	plan.Spec.Schedule.Cron = "0 2 * * *"
+	s.create(plan)
 
 	for i := range cron.KeptFailures + 3 {
 		run := cron.NewJob(plan, fmt.Sprint("nightly-", i))
