@@ -83,6 +83,7 @@ func TestADeletedApplicationReturnsWithoutItsMachinesAndNamesTheClaimsWithoutDis
 
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	require.Contains(t, job.Status.Message, "Cozystack has no disk for 1 claim: shop/lost. ")
+	require.NotContains(t, job.Status.Message, "of a predecessor")
 	require.WithinDuration(t, now.Add(-time.Millisecond), log.last.Time, 0, "the moment before Kamaji deleted the keys")
 	written, err := in.keys.Get(t.Context(), "/", clientv3.WithPrefix(), clientv3.WithKeysOnly())
 	require.NoError(t, err)

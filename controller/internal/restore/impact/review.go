@@ -103,10 +103,11 @@ func warnAbout(review *checkpoint.Review, names report.Names, format string) {
 	}
 }
 
-// warnAboutPredecessors names the control planes that get the data of a predecessor.
+// warnAboutPredecessors names the control planes that get the data of a predecessor. The restore of a deleted
+// application has no other purpose, and gets no warning.
 func (s Survey) warnAboutPredecessors(review *checkpoint.Review) {
 	names := s.namesWhere(getsDataOfPredecessor)
-	if names.Count == 0 {
+	if names.Count == 0 || s.cp.ReturnsApplication() {
 		return
 	}
 	warning := fmt.Sprintf("the data and Secrets of a predecessor are restored into %s (recreated since the backup)",

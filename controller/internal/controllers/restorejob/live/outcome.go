@@ -31,7 +31,9 @@ func writtenOutcome(cp *checkpoint.Checkpoint) state.Outcome {
 	}
 
 	exception := ""
-	if cp.ControlPlane != "" || cp.AllControlPlanes() {
+	if cp.ReturnsApplication() {
+		exception = ", without its old Nodes"
+	} else if cp.ControlPlane != "" || cp.AllControlPlanes() {
 		exception = ", except for existing Nodes"
 	}
 	return succeededOutcome(fmt.Sprintf("%s is as %s%s: what differed was written back in %dms%s",
