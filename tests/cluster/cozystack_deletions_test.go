@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -103,14 +102,7 @@ func (r *cozyRecovery) nextValue(changes watch.Interface) string {
 func (r *cozyRecovery) returnTenant() {
 	r.deleteParent()
 
-	// The command asks if a store has the deletion of a control plane, or if it cannot read the end of the log.
-	output, err := r.streamForLast(r.fullRecovery("-n", r.shop.namespace))
-	if strings.Contains(output, "To bring back") {
-		output, err = r.stream(r.advised(output, "bring back"), neverInterrupt)
-	}
-	if err != nil {
-		r.runAdvice(output, `recover \S+ without its newer data`)
-	}
+	r.recoverTenant(r.shop.namespace)
 
 	r.requireBack(r.Recovery.Newest, r.bothPlanes()...)
 }

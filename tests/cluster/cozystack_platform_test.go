@@ -119,7 +119,13 @@ func (tn *tenant) createCozyKubernetes(name string, workers int) controlPlane {
 		"version":      tn.kubernetesMinor(),
 		"controlPlane": map[string]any{"replicas": int64(1)},
 	})
-	// The pool has explicit resources, so that it needs no instance type of KubeVirt.
+	tn.createCozyPool(name, workers)
+	return plane
+}
+
+// createCozyPool gives an application the pool md0. That has explicit resources, so that it needs no instance type of KubeVirt.
+func (tn *tenant) createCozyPool(name string, workers int) {
+	tn.t.Helper()
 	tn.createCozyApp("KubernetesNodes", name+"-md0", map[string]any{
 		"cluster":      name,
 		"version":      tn.kubernetesMinor(),
@@ -128,7 +134,26 @@ func (tn *tenant) createCozyKubernetes(name string, workers int) controlPlane {
 		"instanceType": "",
 		"resources":    map[string]any{"cpu": int64(2), "memory": "4Gi"},
 	})
-	return plane
+}
+
+// awaitPool waits until the pool md0 has its MachineDeployment.
+func (p controlPlane) awaitPool() {
+	p.t.Helper()
+	pool := p.objectOf(clusterAPIVersion, "MachineDeployment", p.name+"-md0")
+	eventually(p.t, "the pool of "+p.namespace, func(ctx context.Context) error {
+		return p.Get(ctx, client.ObjectKeyFromObject(pool), pool)
+	})
+}
+
+// awaitSharedEtcd waits until Cozystack has assigned the namespace to the etcd of a Tenant.
+func (tn *tenant) awaitSharedEtcd(owner *tenant) {
+	tn.t.Helper()
+	eventually(tn.t, tn.namespace+" to use the etcd of "+owner.namespace, func(ctx context.Context) error {
+		namespace := &corev1.Namespace{}
+		err := tn.Get(ctx, client.ObjectKey{Name: tn.namespace}, namespace)
+		label := namespace.Labels["namespace.cozystack.io/etcd"]
+		return errors.Join(err, unless(label == owner.namespace, "its label names %q", label))
+	})
 }
 
 // keepSharedEtcd creates the application's KamajiControlPlane ahead of its release, which adopts it. The chart renders
@@ -144,6 +169,10 @@ func (p controlPlane) keepSharedEtcd() {
 	object.Object["spec"] = map[string]any{
 		"dataStoreName": dataStore,
 		"version":       setting("KUBERNETES_VERSION", "v1.34.3"),
+		// The provider may act on this spec before Helm replaces it.
+		"replicas": int64(0),
+		"network":  map[string]any{"serviceType": "ClusterIP"},
+		"addons":   map[string]any{"konnectivity": map[string]any{}},
 	}
 	require.NoError(p.t, client.IgnoreAlreadyExists(p.Create(p.t.Context(), object)))
 }

@@ -3,10 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -117,7 +113,7 @@ func (r *cozyRecovery) createFamily() {
 			r.save()
 		}
 	}
-	r.createLoggedPlan()
+	r.createLoggedPlan(r.shop)
 	r.shop.awaitCopy(r.shop.awaitBaseOtherThan(""))
 }
 
@@ -170,42 +166,4 @@ func (r *cozyRecovery) requireBack(marker string, planes ...controlPlane) {
 		require.NoError(r.t, err)
 		require.EqualValues(r.t, 1, replicas, "the application must have its own values, and not the defaults")
 	}
-}
-
-// fullRecovery returns the command of the guides. It names the class, because a test cluster has several.
-func (r *cozyRecovery) fullRecovery(flags ...string) *exec.Cmd {
-	return r.command(append(flags, "--full", "--yes", "--timeout="+patience.String(), "--class="+r.class())...)
-}
-
-func (r *cozyRecovery) mustStream(cmd *exec.Cmd) string {
-	r.t.Helper()
-	output, err := r.streamForLast(cmd)
-	require.NoError(r.t, err)
-	return output
-}
-
-// streamForLast asks for the last control planes, if the deletions of earlier steps have left predecessors.
-func (r *cozyRecovery) streamForLast(cmd *exec.Cmd) (string, error) {
-	output, err := r.stream(cmd, neverInterrupt)
-	if strings.Contains(output, "To get the last") {
-		return r.stream(r.advised(output, "get the last"), neverInterrupt)
-	}
-	return output, err
-}
-
-// runAdvice runs the command that the output gives for a purpose, as it is printed.
-func (r *cozyRecovery) runAdvice(output, purpose string) string {
-	r.t.Helper()
-	return r.mustStream(r.advised(output, purpose))
-}
-
-// advised returns the printed command whose purpose begins with a regular expression.
-func (r *cozyRecovery) advised(output, purpose string) *exec.Cmd {
-	r.t.Helper()
-	match := regexp.MustCompile(`To ` + purpose + `.*, run:\n +(.+)`).FindStringSubmatch(output)
-	require.NotNil(r.t, match, "the output has no command to %s", purpose)
-	cmd := exec.CommandContext(r.t.Context(), "sh", "-c", match[1])
-	cmd.Env = append(os.Environ(),
-		"KUBECONFIG="+r.plugin.kubeconfig, "PATH="+filepath.Dir(r.plugin.binary)+":"+os.Getenv("PATH"))
-	return cmd
 }

@@ -23,7 +23,6 @@ const (
 	drillMirror      = "offsite"
 	drillPlan        = "nightly"
 	drillApplication = "prod"
-	drillPool        = drillApplication + "-extra"
 )
 
 // planeRecord is what a control plane had before the first disaster.
@@ -55,7 +54,12 @@ func (d *drill) createTenants() {
 	for _, plane := range d.planes() {
 		d.ControlPlanes[plane.namespace] = d.fill(plane)
 	}
-	d.createLoggedPlan()
+	for _, owner := range d.loggedEtcds() {
+		d.createLoggedPlan(owner)
+	}
+	if d.cozystack {
+		return
+	}
 	d.createPlan(d.blog.tenant, nil)
 	backup := d.blog.backUp()
 	d.blog.mustSucceed(backup)
@@ -110,34 +114,38 @@ func (d *drill) createMirror(readOnly bool) {
 
 func (d *drill) createApplications() {
 	root := d.shop.cozyRoot(d.t)
-	root.createCozyApp("Tenant", "shop", map[string]any{"etcd": true})
+	root.createCozyApp("Tenant", "blog", map[string]any{})
 
-	// This order gives the etcd a single member from the start.
-	root.createCozyTenant("blog", map[string]any{})
-	d.blog.createCozyApp("Etcd", release, map[string]any{"replicas": int64(1)})
-	root.patch(root.cozyApp("Tenant", "blog"), `{"spec":{"etcd":true}}`)
-
+	// This order gives the etcd its number of members from the start.
+	root.createCozyTenant("shop", map[string]any{})
+	d.shop.createCozyApp("Etcd", release, map[string]any{"replicas": int64(d.sharedMembers())})
+	root.patch(root.cozyApp("Tenant", "shop"), `{"spec":{"etcd":true}}`)
+	d.shop.awaitSharedEtcd(d.shop)
 	root.awaitCozyRelease("tenant-shop")
 	d.shop.createCozyTenant("dev", map[string]any{})
+	d.dev.awaitSharedEtcd(d.shop)
 	d.shop.awaitHealthy()
-	d.blog.awaitHealthy()
 
 	const workers = 0
 	d.dev.createCozyKubernetes(drillApplication, workers)
-	d.blog.createCozyKubernetes(drillApplication, workers)
-	if d.hasPools() {
-		d.dev.createCozyApp("KubernetesNodes", drillPool, map[string]any{
-			"cluster":      drillApplication,
-			"instanceType": "",
-			"resources":    map[string]any{"cpu": "2", "memory": "4Gi"},
-		})
+	root.awaitCozyRelease("tenant-blog")
+	d.blog.createCozyApplication(drillApplication, 1)
+	d.blog.createCozyPool(drillApplication, workers)
+	for _, plane := range d.planes() {
+		plane.awaitPool()
 	}
 }
 
-func (d *drill) hasPools() bool { return d.shop.serves(d.t, cozystackGroup, "KubernetesNodes") }
+// sharedMembers returns the size of the first tenant's etcd.
+func (d *drill) sharedMembers() int {
+	if d.cozystack {
+		return 1
+	}
+	return 3
+}
 
 func (d *drill) createPlainTenants() {
-	d.installEtcd(d.shop, 3)
+	d.installEtcd(d.shop, d.sharedMembers())
 	d.installEtcd(d.blog.tenant, 1)
 	usesParent := map[string]string{"namespace.cozystack.io/etcd": d.shop.namespace}
 	d.create(&corev1.Namespace{Name: d.dev.namespace, Labels: usesParent})
@@ -166,8 +174,8 @@ func (d *drill) installEtcd(tn *tenant, replicas int) {
 
 func (d *drill) class() string { return setting("BACKUP_CLASS", "etcd-s3") }
 
-func (d *drill) createLoggedPlan() {
-	d.createPlan(d.shop, map[string]string{
+func (d *drill) createLoggedPlan(owner *tenant) {
+	d.createPlan(owner, map[string]string{
 		"cozy-etcd.io/changeLog.enabled":       "true",
 		"cozy-etcd.io/changeLog.flushInterval": shortestFlush.String(),
 	})
@@ -179,6 +187,10 @@ func (d *drill) createPlan(tn *tenant, annotations map[string]string) {
 	plan.Spec.ApplicationRef.APIGroup = new(cozystackGroup)
 	plan.Spec.ApplicationRef.Kind = backupsv1alpha1.EtcdApplicationKind
 	plan.Spec.ApplicationRef.Name = release
+	if tn.application != "" {
+		plan.Spec.ApplicationRef.Kind = backupsv1alpha1.KubernetesApplicationKind
+		plan.Spec.ApplicationRef.Name = tn.application
+	}
 	plan.Spec.BackupClassName = d.class()
 	plan.Spec.Schedule = backupsv1alpha1.PlanSchedule{Type: "cron", Cron: "0 2 * * *"}
 	d.create(plan)
@@ -221,7 +233,9 @@ func (d *drill) verifyRecord(plane controlPlane) {
 		require.Contains(t, record.Tokens, plane.cozyBootstrapToken())
 		require.Equal(t, record.TalosCA, plane.secret(plane.name + "-talos-ca").Data[corev1.TLSCertKey])
 	}
-	require.Equal(t, record.Schema, plane.schema())
+	if onSharedEtcd := plane.application == ""; onSharedEtcd {
+		require.Equal(t, record.Schema, plane.schema())
+	}
 	require.Equal(t, "before the disaster", plane.getWith(record.Kubeconfig, "note"))
 
 	shop := shopIn(plane)
@@ -232,6 +246,5 @@ func (d *drill) verifyRecord(plane controlPlane) {
 		require.NoError(t, err)
 		require.True(t, review.Status.Authenticated, review.Status.Error)
 	}
-	t.Logf("RESULT: %s has its prefix %s, its %d UIDs, and accepts its old credentials",
-		plane.namespace, record.Schema, len(record.UIDs))
+	t.Logf("RESULT: %s has its %d UIDs, and accepts its old credentials", plane.namespace, len(record.UIDs))
 }

@@ -14,9 +14,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
 // TestDrill runs one half of a disaster drill. Between the halves, the cluster and its primary store are destroyed.
@@ -37,15 +39,23 @@ func TestDrill(t *testing.T) {
 		d.recoverAll()
 		d.verify()
 		d.writeUntilDisaster()
+	case "deleted-tenant":
+		c.cozyRoot(t)
+		d := newDrill(t, c)
+		require.NotZero(t, d.Round, "DRILL_DIR has no state: run OPERATION=write first")
+		d.recoverDeletedTenant()
 	case "time":
 		compareRecoveryWithReplace(t, c)
 	default:
-		t.Skip("needs OPERATION=write, recover or time")
+		t.Skip("needs OPERATION=write, recover, deleted-tenant or time")
 	}
 }
 
 // drill has three tenants. The first owns an etcd with three members and a change log, and writes to it directly. Its
 // child has a control plane on that etcd. The third has a control plane on a single member, with a default Plan.
+//
+// On Cozystack, each etcd has one member, and each control plane has a pool. The child's application is like one from
+// before v1.8. The third tenant's has its own etcd, with a change log.
 type drill struct {
 	drillState
 	t         *testing.T
@@ -66,7 +76,7 @@ type drillState struct {
 	Round int
 	// ControlPlanes are keyed by namespace.
 	ControlPlanes map[string]*planeRecord
-	// Recovery is used only by TestCozystackRecovery.
+	// Recovery is for the steps that delete a Tenant.
 	Recovery cozyRecoveryState
 }
 
@@ -79,6 +89,9 @@ func newDrill(t *testing.T, c *cluster) *drill {
 	d.shop = root.cozyChild("shop")
 	d.dev = d.shop.cozyChild("dev").cozyKubernetes(drillApplication)
 	d.blog = root.cozyChild("blog").cozyKubernetes(drillApplication)
+	if d.cozystack {
+		d.blog.application = drillApplication
+	}
 	d.plugin = d.shop.newPlugin()
 
 	saved, err := os.ReadFile(d.stateFile())
@@ -93,6 +106,16 @@ func (d *drill) stateFile() string      { return filepath.Join(d.dir, "state.jso
 func (d *drill) keyFile() string        { return filepath.Join(d.dir, "key.txt") }
 func (d *drill) planes() []controlPlane { return []controlPlane{d.dev, d.blog} }
 
+// loggedEtcds returns the owners of the etcds that have a change log, and loggedPlanes the control planes on those.
+func (d *drill) loggedEtcds() []*tenant {
+	if d.cozystack {
+		return []*tenant{d.shop, d.blog.tenant}
+	}
+	return []*tenant{d.shop}
+}
+
+func (d *drill) loggedPlanes() []controlPlane { return d.planes()[:len(d.loggedEtcds())] }
+
 func (d *drill) save() {
 	encoded, err := json.Marshal(d.drillState)
 	require.NoError(d.t, err)
@@ -106,16 +129,23 @@ func roundName(round int) string { return fmt.Sprintf("round-%d", round) }
 func (d *drill) writeUntilDisaster() {
 	d.Round++
 	round := roundName(d.Round)
-	d.shop.awaitBaseOtherThan("")
+	for _, owner := range d.loggedEtcds() {
+		owner.awaitCopy(owner.awaitBaseOtherThan(""))
+	}
 	d.shop.put(round, "logged")
-	d.dev.put(round, "logged")
+	for _, plane := range d.loggedPlanes() {
+		plane.put(round, "logged")
+	}
 
 	stops := map[string]func() ([]string, []error){}
 	for _, plane := range d.planes() {
 		plane.set(round, "start", "of the load")
 		stops[plane.namespace] = plane.load(round)
 	}
-	d.shop.awaitLogInMirror(d.MirrorKey)
+	written := time.Now()
+	for _, owner := range d.loggedEtcds() {
+		owner.awaitLogInMirrorUntil(d.MirrorKey, written)
+	}
 
 	if destroy := setting("DESTROY", ""); destroy != "" {
 		// The log has just been copied, which would be the luckiest moment for a disaster.
@@ -159,18 +189,44 @@ func (d *drill) recoverAll() {
 	require.NoError(t, err)
 	t.Logf("RESULT: the recovery took %s", time.Since(start).Round(time.Second))
 	_, result, _ := strings.Cut(output, "RESULT")
-	require.Contains(t, result, ", Protected")
+	require.Equal(t, len(d.planes()), strings.Count(result, "serves, Protected"))
 	require.NotContains(t, result, "had no Plan")
-	require.NotContains(t, output, "was deleted")
+	require.NotContains(t, result, "left out")
 
 	jobs := &backupsv1alpha1.RestoreJobList{}
 	require.NoError(t, d.shop.List(t.Context(), jobs))
+	// The RestoreJob of an application has a delegate.
+	jobs.Items = slices.DeleteFunc(jobs.Items, func(j backupsv1alpha1.RestoreJob) bool {
+		return !strings.HasPrefix(j.Name, "recover-")
+	})
 	for _, restore := range jobs.Items {
 		t.Logf("RESULT: the restore of %s ran from %s to %s", restore.Namespace,
 			restore.CreationTimestamp.Sub(start).Round(time.Second),
 			restore.Status.CompletedAt.Sub(start).Round(time.Second))
 	}
 	require.Len(t, jobs.Items, 2, "each etcd is restored once")
+}
+
+// recoverDeletedTenant deletes the Tenant whose application has its own etcd, and follows the guide to get it back.
+// The other tenants must not notice.
+func (d *drill) recoverDeletedTenant() {
+	t := d.t
+	apiServer := d.dev.apiServerUID()
+	if d.Recovery.Prepared == "" {
+		d.shop.cozyRoot(t).deleteCozyTenant("blog")
+		d.Recovery.Prepared = t.Name()
+		d.save()
+	}
+
+	start := time.Now()
+	output := d.recoverTenant(d.blog.namespace)
+	t.Logf("RESULT: the recovery of the deleted Tenant took %s", time.Since(start).Round(time.Second))
+	require.Contains(t, output, "serves, Protected")
+	d.verifyPlane(d.blog)
+	require.Equal(t, apiServer, d.dev.apiServerUID())
+	d.plugin.awaitExit(0, "restorable from", "status", "-n", d.blog.namespace, "--kubernetes="+drillApplication)
+	d.Recovery.Prepared = ""
+	d.save()
 }
 
 // newShell returns a shell in the directory that outlives the cluster, in which tenant-a is the given tenant.
@@ -205,8 +261,13 @@ func (d *drill) checkChildNeedsFull() {
 	if d.dev.Get(d.t.Context(), d.dev.key("default"), &corev1.ServiceAccount{}) == nil {
 		return
 	}
-	output, err := d.command("-A", "--dry-run").CombinedOutput()
+	output, err := d.command("-A", "--dry-run", "--class="+d.class()).CombinedOutput()
 	require.EqualError(d.t, err, "exit status 3", "%s", output)
+	if d.cozystack {
+		require.Contains(d.t, string(output), "Set etcd: true in Tenant shop")
+		require.Contains(d.t, string(output), "its namespace is missing: create its Tenant")
+		return
+	}
 	require.Contains(d.t, string(output), d.dev.key(d.dev.name).String()+": it is left out")
 	require.NotContains(d.t, string(output), "mounts Secret", "the chart provides all mounted Secrets")
 }
@@ -215,7 +276,8 @@ func (d *drill) checkChildNeedsFull() {
 func (d *drill) runFull(interruptAt string) (string, error) {
 	_, runRecover := recoveryCommands(d.t)
 	if d.cozystack {
-		runRecover = commands(d.t, recoveryPage, "On Cozystack")[0]
+		// A test cluster can have several classes.
+		runRecover = strings.TrimSpace(commands(d.t, recoveryPage, "On Cozystack")[0]) + " --class=" + d.class()
 	}
 	sh := d.newShell(d.shop)
 	sh.input = "recover\n"
@@ -247,17 +309,30 @@ func (d *drill) stream(cmd *exec.Cmd, interruptAt string) (string, error) {
 func (d *drill) verify() {
 	for round := 1; round <= d.Round; round++ {
 		require.Equal(d.t, "logged", d.shop.get(roundName(round)))
-		require.Equal(d.t, "logged", d.dev.get(roundName(round)))
 	}
-	require.Len(d.t, d.shop.members(), 3)
+	require.Len(d.t, d.shop.members(), d.sharedMembers())
 	require.Len(d.t, d.blog.members(), 1)
-	if d.hasPools() {
-		d.dev.awaitCozyRelease("kubernetes-nodes-" + drillPool)
-	}
 	for _, plane := range d.planes() {
-		d.verifyRecord(plane)
-		d.reportLostWrites(plane)
+		d.verifyPlane(plane)
 	}
+	if d.cozystack {
+		ownEtcd := &etcdv1alpha2.EtcdCluster{}
+		err := d.dev.Get(d.t.Context(), d.dev.key(d.dev.name+"-etcd"), ownEtcd)
+		require.True(d.t, apierrors.IsNotFound(err), "the older cluster must stay on the shared etcd: %v", err)
+	}
+}
+
+func (d *drill) verifyPlane(plane controlPlane) {
+	d.verifyRecord(plane)
+	if slices.Contains(d.loggedPlanes(), plane) {
+		for round := 1; round <= d.Round; round++ {
+			require.Equal(d.t, "logged", plane.get(roundName(round)))
+		}
+	}
+	if d.cozystack {
+		plane.awaitPool()
+	}
+	d.reportLostWrites(plane)
 }
 
 // reportLostWrites counts the acknowledged writes that have not returned. They must be the last ones.

@@ -162,9 +162,12 @@ func (r recovery) awaitLog() { r.awaitLogInMirror(r.namespace) }
 
 // awaitLogInMirror waits for a segment that was copied after the flush of all writes up to now. It reads the mirror's
 // bucket below a key, because "recover" would also find the segments in the primary store.
-func (tn *tenant) awaitLogInMirror(key string) {
+func (tn *tenant) awaitLogInMirror(key string) { tn.awaitLogInMirrorUntil(key, time.Now()) }
+
+// awaitLogInMirrorUntil waits only for the writes up to a time.
+func (tn *tenant) awaitLogInMirrorUntil(key string, written time.Time) {
 	const margin = 5 * time.Second
-	flushed := time.Now().Add(shortestFlush + margin)
+	flushed := written.Add(shortestFlush + margin)
 	config, _, credentials := tn.mirrorStore()
 	bucket := openStore(config, credentials)
 	eventually(tn.t, "a new segment in the mirror", func(ctx context.Context) error {
