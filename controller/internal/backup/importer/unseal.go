@@ -40,6 +40,11 @@ func (s *ControlPlaneSecret) CACertificate() []byte {
 	return s.content.Data["ca.crt"]
 }
 
+// Data returns the content of the Secret.
+func (s *ControlPlaneSecret) Data() map[string][]byte {
+	return s.content.Data
+}
+
 func (s *ControlPlaneSecret) refuse(format string, args ...any) {
 	s.Outcome = Refused
 	s.Problem = fmt.Sprintf(format, args...)

@@ -319,6 +319,10 @@ var bookkeepingPrefixes = []string{
 }
 
 func isBookkeeping(annotation string) bool {
+	// This one tells a recovery that the control plane continues the data of an earlier lineage.
+	if annotation == backupsv1alpha1.AnnotationRestoredFrom {
+		return false
+	}
 	for _, prefix := range bookkeepingPrefixes {
 		if strings.HasPrefix(annotation, prefix) {
 			return true

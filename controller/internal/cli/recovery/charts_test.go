@@ -46,6 +46,8 @@ func TestWorkerPoolsReturnWithCozystacksCharts(t *testing.T) {
 	lost := newFixture(t)
 	lost.apply(loadApplicationChart(t, "tenant").helmRelease(tenancy.RootNamespace, "a", `{"etcd":true}`))
 	lost.apply(nodes.helmRelease(chartNamespace, "prod-gpu", poolValues))
+	lost.apply(`{apiVersion: controlplane.cluster.x-k8s.io/v1alpha1, kind: KamajiControlPlane,
+		metadata: {namespace: tenant-a, name: kubernetes-prod}, spec: {dataStoreName: tenant-a}}`)
 	installed := kubernetes.render(lost, "prod", decodeValues(t, clusterValues))
 	lost.apply(ofKind(installed, "Secret")...)
 	for _, manifest := range ofKind(installed, "Certificate") {
@@ -55,6 +57,7 @@ func TestWorkerPoolsReturnWithCozystacksCharts(t *testing.T) {
 	wantCluster := kubernetes.render(lost, "prod", decodeValues(t, clusterValues))
 	wantPool := nodes.render(lost, "prod-gpu", decodeValues(t, poolValues))
 	require.Len(t, ofKind(wantPool, "MachineDeployment"), 1)
+	require.Empty(t, ofKind(wantCluster, "EtcdCluster"), "the cluster is on the shared etcd")
 
 	base := withApplication(etcdApplication("{}"), chartNamespace, `{"dataStore":"tenant-a"}`)
 	base.ControlPlanes[0].HelmRelease = releaseOf(kubernetes.Spec.Application.Kind, "prod", clusterValues)

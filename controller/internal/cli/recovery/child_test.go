@@ -147,7 +147,7 @@ func TestAChildsApplicationReturnsAfterItsData(t *testing.T) {
 	require.Error(t, s.run(t.Context()))
 
 	require.Regexp(t, `^Tenant tenant-a/dev .*"host":"dev".*\nTenantControlPlane .*"replicas":0.*\nRestoreJob\n`+
-		`Kubernetes tenant-a-dev/prod {"version":"v1.34"}$`, strings.Join(p.created, "\n"), &out.stderr)
+		`KamajiControlPlane .*\nKubernetes tenant-a-dev/prod {"version":"v1.34"}$`, strings.Join(p.created, "\n"), &out.stderr)
 
 	// This fake's restore leaves the annotation, by which a Backup knows that the data are missing.
 	placeholder := &kamajiv1alpha1.TenantControlPlane{}

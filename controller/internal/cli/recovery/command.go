@@ -49,6 +49,7 @@ const longHelp = "Recover the etcds of tenants, and their control planes' keys, 
 	"If the log cannot be used, it is refused.\n" +
 	"A control plane that was deleted, or created again with a new key prefix, gets its last data " +
 	"if --include-control-planes names it.\n" +
+	"An application's own etcd returns with that application, also without --full.\n" +
 	"Without --full, an etcd that Flux installed gets its HelmRelease back, from a mirror. " +
 	"Otherwise --chart installs it, with the helm program.\n" +
 	"A bucket is read with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else with a --credentials " +

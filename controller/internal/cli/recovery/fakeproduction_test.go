@@ -97,6 +97,8 @@ type fakeProduction struct {
 	backlog    []func()
 	// describe, if set, changes the namespaces in the documents of new copies.
 	describe func([]tenancy.Namespace) []tenancy.Namespace
+	// annotations are those of the control planes in new copies.
+	annotations map[string]string
 	// editManifest, if set, changes the manifests of new copies.
 	editManifest func(*backupstrategy.Manifest)
 }
@@ -150,8 +152,8 @@ func (p *fakeProduction) install(etcd string, logged bool) {
 	e.revision = 1
 	e.planes = map[client.ObjectKey]fakePlane{}
 	if logged {
-		id := changelog.Identity{Namespace: etcd, Application: "etcd"}
-		e.log = changelogtest.New(p.t, changelog.In(p.primary, etcd+"/etcd"), id, e.revision, p.now())
+		id := changelog.Identity{Namespace: etcd, Application: p.etcdName}
+		e.log = changelogtest.New(p.t, changelog.In(p.primary, etcd+"/"+p.etcdName), id, e.revision, p.now())
 	}
 	p.etcds[etcd] = e
 	p.backUp(etcd)
@@ -303,7 +305,7 @@ func (p *fakeProduction) backUp(etcd string) {
 	_, base, err := changelog.FetchBase(p.t.Context(), e.log.Dir, e.log.Keys, etcd, checksum)
 	require.NoError(p.t, err)
 	e.lastBase, err = mirror.NewName(mirror.Origin{
-		Namespace: etcd, Application: "etcd", Lineage: r.lineage, UID: r.backup, Checksum: checksum, Created: r.at,
+		Namespace: etcd, Application: p.etcdName, Lineage: r.lineage, UID: r.backup, Checksum: checksum, Created: r.at,
 	})
 	require.NoError(p.t, err)
 	name := e.lastBase
@@ -369,11 +371,13 @@ func dailyPlan(class string) tenancy.Plan {
 
 func (p *fakeProduction) copyToMirror(etcd string, r record, clusterUID string) {
 	plans := []tenancy.Plan{dailyPlan("primary")}
+	plans[0].Spec.ApplicationRef.Name = p.etcdName
 	p.namespaces = []tenancy.Namespace{{Name: etcd, Labels: labelsOf(etcd), Plans: plans}}
 	document := none
 	for _, name := range sortedNames(r.planes) {
 		spec := fmt.Sprintf(`{"dataStore":%q,"dataStoreSchema":%q}`, etcd, schemaFor(name))
 		document = withControlPlane(document, name.Namespace, name.Name, spec)
+		document.ControlPlanes[len(document.ControlPlanes)-1].Annotations = p.annotations
 		ca := &document.Items[len(document.Items)-2]
 		ca.Data["key"] = []byte(r.planes[name].uid)
 		ca.Data["ca.crt"] = []byte(certificate(r.planes[name].uid))

@@ -70,6 +70,8 @@ type fakeStandby struct {
 	withoutEtcds bool
 	// startsLate means that a run first finds only the HelmReleases, and the etcds appear while it waits.
 	startsLate bool
+	// rebuildPhase, if set, is the phase in which the RestoreJob of an application stays once it has created that.
+	rebuildPhase backupsv1alpha1.RestoreJobPhase
 }
 
 // cachingIdentity decrypts each file's key once, because repeated runs read the same files.
@@ -174,7 +176,11 @@ func (c *fakeStandby) Create(ctx context.Context, o client.Object, opts ...clien
 	o.SetCreationTimestamp(metav1.Now())
 	switch o := o.(type) {
 	case *backupsv1alpha1.RestoreJob:
-		c.runRestore(o)
+		if o.Spec.TargetApplicationRef != nil {
+			c.runRebuild(o)
+		} else {
+			c.runRestore(o)
+		}
 	case *backupsv1alpha1.BackupJob:
 		c.runBackup(o)
 	case *unstructured.Unstructured:
@@ -190,14 +196,14 @@ func (c *fakeStandby) isTerminating(ctx context.Context, name string) bool {
 }
 
 func (c *fakeStandby) cluster(etcd string) *unstructured.Unstructured {
-	cluster, err := lineage.RunningCluster(c.t.Context(), c, etcd, "etcd")
+	cluster, err := lineage.RunningCluster(c.t.Context(), c, etcd, c.etcdName)
 	require.NoError(c.t, err)
 	return cluster
 }
 
 func (c *fakeStandby) users(etcd string) []client.ObjectKey {
 	finder := &kamaji.Finder{Reader: deps.Uncached{Reader: c}}
-	_, users, err := finder.ControlPlanes(c.t.Context(), etcd, "etcd")
+	_, users, err := finder.ControlPlanes(c.t.Context(), etcd, c.etcdName)
 	require.NoError(c.t, err)
 	var names []client.ObjectKey
 	for i := range users {
@@ -296,7 +302,7 @@ func (c *fakeStandby) runBackup(job *backupsv1alpha1.BackupJob) {
 	backup.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataClusterUID: clusterUID}
 	c.add(backup)
 
-	protection := &protectionv1alpha1.EtcdProtection{ObjectMeta: metaOf(etcd, "etcd")}
+	protection := &protectionv1alpha1.EtcdProtection{ObjectMeta: metaOf(etcd, c.etcdName)}
 	protection.Status.Protection = protectionv1alpha1.Protected
 	protection.Status.Mirror = &protectionv1alpha1.Mirror{NewestCopy: &protectionv1alpha1.Backup{TakenAt: metav1.Now()}}
 	c.add(protection)

@@ -40,6 +40,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
 // fixture has a mirror in memory, and a fake API server in which a RestoreJob ends when it is created. Nothing else runs there.
@@ -57,6 +58,8 @@ type fixture struct {
 	signingKeys changelog.Keys
 	// namespaces go into the documents of the next copies.
 	namespaces []tenancy.Namespace
+	// etcdName is the name of each etcd. If it is that of an own etcd, each control plane is stored with an application.
+	etcdName string
 }
 
 type options = planning.Options
@@ -74,6 +77,7 @@ func newFixture(t testing.TB) *fixture {
 	identity, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	f := &fixture{t: t, identity: identity, bucket: mirror.Bucket{Store: storetest.NewMemory()}, keys: map[string]int64{}}
+	f.etcdName = "etcd"
 	// The default tracker manages fields, which would take most of the tests' time.
 	tracker := clienttesting.NewObjectTracker(scheme, serializer.NewCodecFactory(scheme).UniversalDecoder())
 	f.WithWatch = fake.NewClientBuilder().WithScheme(scheme).WithRESTMapper(mapper).WithObjectTracker(tracker).
@@ -117,10 +121,10 @@ func (f *fixture) installed(namespace string) {
 func (f *fixture) startEtcd(namespace string) {
 	f.t.Helper()
 	f.apply(
-		`{apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, metadata: {namespace: `+namespace+`, name: etcd},
+		`{apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, metadata: {namespace: `+namespace+`, name: `+f.etcdName+`},
 		spec: {replicas: 1}, status: {clusterID: "1f", readyMembers: 1}}`,
 		`{apiVersion: kamaji.clastix.io/v1alpha1, kind: DataStore, metadata: {name: `+namespace+`},
-		spec: {driver: etcd, endpoints: ["etcd.`+namespace+`.svc:2379"]}}`)
+		spec: {driver: etcd, endpoints: ["`+f.etcdName+`.`+namespace+`.svc:2379"]}}`)
 }
 
 // withControlPlane adds a control plane and its keys to a document.
@@ -141,7 +145,7 @@ func (f *fixture) store(namespace, backup, lineage string, hours int, d sealing.
 	snapshot, at := []byte("snapshot of "+backup), noon.Add(time.Duration(hours)*time.Hour)
 	checksum := fmt.Sprintf("sha256:%x", sha256.Sum256(snapshot))
 	name, err := mirror.NewName(mirror.Origin{
-		Namespace: namespace, Application: "etcd", Lineage: lineage, UID: backup, Checksum: checksum, Created: at,
+		Namespace: namespace, Application: f.etcdName, Lineage: lineage, UID: backup, Checksum: checksum, Created: at,
 	})
 	require.NoError(f.t, err)
 	m := backupstrategy.Manifest{Name: backup, Lineage: lineage, Object: backupstrategy.ManifestObject{File: backup + "-1.db"}}
@@ -150,6 +154,12 @@ func (f *fixture) store(namespace, backup, lineage string, hours int, d sealing.
 	}
 	for _, edit := range edits {
 		edit(&m)
+	}
+	if application := cozystack.ApplicationOfEtcdName(f.etcdName); application != "" {
+		for i := range d.ControlPlanes {
+			d.ControlPlanes[i].Owner = "KamajiControlPlane"
+			d.ControlPlanes[i].HelmRelease = releaseOf(cozystack.KindKubernetes, application, `{"version":"v1.34"}`)
+		}
 	}
 	d.Kind, d.APIVersion = sealing.Kind, sealing.APIVersion
 	recovery, err := json.Marshal(tenancy.Document{Secrets: d, Namespaces: f.namespaces})

@@ -65,7 +65,7 @@ func (p *platform) Create(ctx context.Context, o client.Object, opts ...client.C
 	spec, err := json.Marshal(u.Object["spec"])
 	require.NoError(p.t, err)
 	if schema := planning.SchemaOf(u); schema != "" {
-		require.NoError(p.t, unstructured.SetNestedField(u.Object, schema, "status", "storage", "setup", "schema"))
+		require.NoError(p.t, unstructured.SetNestedField(u.Object, string(schema), "status", "storage", "setup", "schema"))
 	}
 	if u.GetName() == p.refused || p.fixture.Create(ctx, u) != nil {
 		return errors.New("internal error")
@@ -160,6 +160,8 @@ func TestCozystackGetsOnlyValuesAndParentsFirst(t *testing.T) {
 			`"controlPlane":{"deployment":{"replicas":0},"service":{"serviceType":"ClusterIP"}},` +
 			`"dataStore":"tenant-a","dataStoreSchema":"1f0c","kubernetes":{"kubelet":{},"version":"v1.34.9"},` +
 			`"networkProfile":{}}`,
+		`KamajiControlPlane tenant-a-dev/kubernetes-prod {"addons":{"konnectivity":{}},"dataStoreName":"tenant-a",` +
+			`"network":{"serviceType":"ClusterIP"},"replicas":0,"version":"v1.34.9"}`,
 		`Kubernetes tenant-a-dev/prod {"version":"v1.34"}`,
 		`KubernetesNodes tenant-a-dev/prod-gpu {"cluster":"prod"}`,
 	}

@@ -111,14 +111,11 @@ func (s *session) restoreData(ctx context.Context, t *execution.Etcd) error {
 		return s.followJob(ctx, t, t.ResumedJob().DeepCopy())
 	}
 
-	target, err := s.awaitReplaceable(ctx, t)
-	if err != nil {
-		return err
+	create := s.createReplaceJob
+	if t.Rebuilt() != nil {
+		create = s.createRebuildJob
 	}
-	if err := s.storePrivateKey(ctx); err != nil {
-		return err
-	}
-	job, err := s.createJob(ctx, target, backupName(t, t.Snapshot))
+	job, err := create(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -155,8 +152,12 @@ func (s *session) followJob(ctx context.Context, t *execution.Etcd, job *backups
 	return nil
 }
 
-// createJob creates the RestoreJob that replaces the etcd with the recovered state.
-func (s *session) createJob(ctx context.Context, t restoreTarget, backup string) (*backupsv1alpha1.RestoreJob, error) {
+// createReplaceJob creates the RestoreJob that replaces the etcd with the recovered state, once that is possible.
+func (s *session) createReplaceJob(ctx context.Context, etcd *execution.Etcd) (*backupsv1alpha1.RestoreJob, error) {
+	t, err := s.awaitReplaceable(ctx, etcd)
+	if err != nil {
+		return nil, err
+	}
 	jobOptions := restoreflags.Options{"method": "Replace"}
 	maps.Copy(jobOptions, s.RestoreOptions)
 	if t.HasData() || t.FailedStart {
@@ -174,24 +175,29 @@ func (s *session) createJob(ctx context.Context, t restoreTarget, backup string)
 		jobOptions[restoreflags.SafetySnapshot] = false
 		jobOptions[restoreflags.RequireEmpty] = true
 	}
-	if t.Position.DiffersFromBase() {
+	spec := backupsv1alpha1.RestoreJobSpec{BackupRef: corev1.LocalObjectReference{Name: backupName(etcd, t.Snapshot)}}
+	return s.createJob(ctx, t.EtcdPlan, spec, jobOptions)
+}
+
+// createJob adds the state to a RestoreJob's options, and creates the job under a name that later runs recognize.
+func (s *session) createJob(
+	ctx context.Context, t *planning.EtcdPlan, spec backupsv1alpha1.RestoreJobSpec, jobOptions restoreflags.Options,
+) (*backupsv1alpha1.RestoreJob, error) {
+	if position := t.JobState().Position; position.DiffersFromBase() {
 		// The job gets a revision and not the target. So it restores what the plan has shown, even if the controller
 		// reads the log from another store.
-		jobOptions[restoreflags.RecoveryRevision] = t.Position.Recorded
+		jobOptions[restoreflags.RecoveryRevision] = position.Recorded
 	}
-	raw, err := jobOptions.Raw()
-	if err != nil {
+	var err error
+	if spec.Options, err = jobOptions.Raw(); err != nil {
 		return nil, err
 	}
 
-	job := &backupsv1alpha1.RestoreJob{
-		Namespace: t.Name.Namespace, Name: s.nextJobName(t.EtcdPlan),
-		Spec: backupsv1alpha1.RestoreJobSpec{
-			BackupRef: corev1.LocalObjectReference{Name: backup},
-			Options:   raw,
-		},
-	}
+	job := &backupsv1alpha1.RestoreJob{Namespace: t.Name.Namespace, Name: s.nextJobName(t), Spec: spec}
 	if err := t.Annotate(job, s.Rehearse); err != nil {
+		return nil, err
+	}
+	if err := s.storePrivateKey(ctx); err != nil {
 		return nil, err
 	}
 	if err := s.client.Create(ctx, job); err != nil {
@@ -233,10 +239,10 @@ func (s *session) keepCurrent(ctx context.Context, t *execution.Etcd) error {
 // runs only once. Two runs at the same time pick the same name, so one of them fails to create its job.
 func (s *session) nextJobName(t *planning.EtcdPlan) string {
 	defaultTo := state.ToSnapshot
-	if t.Position != nil {
+	if t.JobState().Position != nil {
 		defaultTo = state.ToLatest
 	}
-	prefix := state.TargetJobPrefix(t.Snapshot, cmp.Or(s.ChoiceFor(t.Name).To, defaultTo))
+	prefix := state.TargetJobPrefix(t.JobState().Snapshot, cmp.Or(s.ChoiceFor(t.Name).To, defaultTo))
 
 	used := slices.Clone(t.JobNames)
 	// The cluster's history also has jobs that were deleted.

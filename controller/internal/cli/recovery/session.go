@@ -152,6 +152,9 @@ func (s *session) recoverEtcd(ctx context.Context, t *execution.Etcd) error {
 		s.createControlPlanes,
 		s.restoreControlPlanes,
 	}
+	if t.Rebuilt() != nil {
+		steps = s.rebuildSteps()
+	}
 	if s.Full {
 		steps = s.fullSteps.Around(steps)
 	}

@@ -225,7 +225,7 @@ func TestKeysAndSpecsAreThoseOfTheTarget(t *testing.T) {
 	s := l.session(options{}, "", &outcome{})
 	etcds, err := s.Plan(t.Context())
 	require.NoError(t, err)
-	job, err := s.createJob(t.Context(), restoreTarget{EtcdPlan: etcds[0]}, etcds[0].Snapshot.Backup)
+	job, err := s.createJob(t.Context(), etcds[0], backupsv1alpha1.RestoreJobSpec{}, map[string]any{})
 	require.NoError(t, err)
 	job.Status.Phase = backupsv1alpha1.RestoreJobRunning
 	require.NoError(t, l.Update(t.Context(), job))
@@ -247,7 +247,7 @@ func TestARepeatedRunKeepsTheRestoredMomentAfterAFailedAudit(t *testing.T) {
 	s := l.session(options{}, "", &outcome{})
 	etcds, err := s.Plan(t.Context())
 	require.NoError(t, err)
-	job, err := s.createJob(t.Context(), restoreTarget{EtcdPlan: etcds[0]}, etcds[0].Snapshot.Backup)
+	job, err := s.createJob(t.Context(), etcds[0], backupsv1alpha1.RestoreJobSpec{}, map[string]any{})
 	require.NoError(t, err)
 	job.Status.Phase = backupsv1alpha1.RestoreJobRunning
 	require.NoError(t, l.Update(t.Context(), job))
@@ -458,7 +458,7 @@ func TestARepeatedRunFindsTheRestoreFromAnEmptyBase(t *testing.T) {
 	s := l.session(options{}, "", &outcome{})
 	etcds, err := s.Plan(t.Context())
 	require.NoError(t, err)
-	job, err := s.createJob(t.Context(), restoreTarget{EtcdPlan: etcds[0]}, etcds[0].Snapshot.Backup)
+	job, err := s.createJob(t.Context(), etcds[0], backupsv1alpha1.RestoreJobSpec{}, map[string]any{})
 	require.NoError(t, err)
 	job.Status.Phase = backupsv1alpha1.RestoreJobRunning
 	require.NoError(t, l.Update(t.Context(), job))

@@ -16,9 +16,11 @@ const (
 	// etcdRelease is the name of an Etcd application's release, and of its EtcdCluster.
 	etcdRelease = "etcd"
 	// A Kubernetes application's own etcd has the name of the application's release, with this suffix.
-	ownEtcdSuffix       = "-etcd"
-	computePlaneRelease = "computeplane-cluster"
+	ownEtcdSuffix = "-etcd"
 )
+
+// ComputePlaneRelease names the release and the control plane that a Tenant gets with "computeplane: true".
+const ComputePlaneRelease = "computeplane-cluster"
 
 // SpecOwnerOf returns who owns the spec of an EtcdCluster. It reads only the metadata, so the cluster may be typed,
 // unstructured or partial. Cozystack installs each chart with Flux, whose label names the release.
@@ -40,7 +42,7 @@ func SpecOwnerOf(cluster metav1.Object) observed.SpecOwner {
 		return observed.SpecOwner{Kind: observed.OwnerEtcdApplication}
 	case namedAfterRelease && ofKubernetes:
 		return observed.SpecOwner{Kind: observed.OwnerKubernetesApplication, Application: application}
-	case namedAfterRelease && release == computePlaneRelease:
+	case namedAfterRelease && release == ComputePlaneRelease:
 		return observed.SpecOwner{Kind: observed.OwnerKubernetesApplication}
 	}
 	return observed.SpecOwner{}

@@ -18,8 +18,9 @@ func (s *Steps) enableComputePlanes(ctx context.Context, t *execution.Etcd) erro
 		if !n.UsesEtcd || !t.Ready[n.Name] || !n.HadComputePlane() {
 			continue
 		}
-		cp := t.ControlPlane(client.ObjectKey{Namespace: n.Name, Name: planning.ComputePlaneName})
-		hasNoData := cp == nil && t.Action != planning.KeepRunning
+		name := client.ObjectKey{Namespace: n.Name, Name: planning.ComputePlaneName}
+		cp := t.ControlPlane(name)
+		hasNoData := cp == nil && t.Action != planning.KeepRunning && !s.IsOnOtherEtcd(t.EtcdPlan, name)
 		isBack := cp != nil && t.InPlace(cp)
 		if !hasNoData && !isBack {
 			continue

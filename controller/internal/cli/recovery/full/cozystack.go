@@ -109,7 +109,7 @@ func (s *Steps) awaitNamespace(ctx context.Context, name, etcdNamespace string) 
 // createApplications creates the Kubernetes applications of --full, once their placeholders exist.
 func (s *Steps) createApplications(ctx context.Context, t *execution.Etcd) error {
 	for _, cp := range t.ControlPlanes {
-		if !s.ReturnsAsApplication(cp) || !t.InPlace(cp) {
+		if cp.Rebuilt || !s.ReturnsAsApplication(cp) || !t.InPlace(cp) {
 			continue
 		}
 		if err := s.createKubernetes(ctx, t, cp); err != nil {
@@ -119,7 +119,8 @@ func (s *Steps) createApplications(ctx context.Context, t *execution.Etcd) error
 	return ctx.Err()
 }
 
-// createKubernetes creates an application. Its Talos Secrets come first, or the chart would generate new ones.
+// createKubernetes creates an application on a shared etcd. Its Talos Secrets and its KamajiControlPlane come first, or
+// the chart would generate new Secrets and an empty etcd.
 func (s *Steps) createKubernetes(ctx context.Context, t *execution.Etcd, cp *planning.ControlPlane) error {
 	namespace := cp.Name.Namespace
 	if obstacle := s.CreationObstacle(cp); obstacle != "" && !cp.Survived {
@@ -145,6 +146,9 @@ func (s *Steps) createKubernetes(ctx context.Context, t *execution.Etcd, cp *pla
 		}
 	}
 
+	if err := s.createIfMissing(ctx, t, "KamajiControlPlane", cp.SharedEtcdClaim()); err != nil {
+		return err
+	}
 	if cp.IsComputePlane() {
 		// enableComputePlanes has the Tenant create the rest.
 		return nil

@@ -239,5 +239,20 @@ func (s *Steps) protectionObstacle(
 	if t.Action != planning.KeepRunning && protection.Status.Protection != protectionv1alpha1.Protected {
 		return "its protection is " + string(protection.Status.Protection), nil
 	}
+	return s.applicationObstacle(ctx, t)
+}
+
+// applicationObstacle returns "" once the application of an own etcd is Protected too, and for any other etcd.
+func (s *Steps) applicationObstacle(ctx context.Context, t *execution.Etcd) (string, error) {
+	if t.Rebuilt() == nil {
+		return "", nil
+	}
+	protection := &protectionv1alpha1.KubernetesProtection{}
+	if _, err := s.GetIfExists(ctx, t.Application(), protection); err != nil {
+		return "", err
+	}
+	if protection.Status.Protection != protectionv1alpha1.Protected {
+		return "application " + t.Application().Name + " is not Protected", nil
+	}
 	return "", nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
 )
 
@@ -71,6 +72,9 @@ func (p Planner) Plan(e Request) (Installer, error) {
 		return Installer{}, err
 	}
 
+	if err := e.checkNotPartOfRelease(); err != nil {
+		return Installer{}, err
+	}
 	if p.Full && e.HasTenants {
 		return p.planEtcdApplication(e)
 	}
@@ -114,6 +118,24 @@ func (p Planner) isInstalled(e Request) (bool, error) {
 		return false, nil
 	}
 	return e.Cluster != nil || e.hasGitOpsEtcd, nil
+}
+
+// checkNotPartOfRelease refuses an etcd that Cozystack creates only together with its control plane.
+func (e LostEtcd) checkNotPartOfRelease() error {
+	release := e.Document.HelmRelease
+	installedAlone := e.Document.Release != nil && e.Document.Release.Name == e.Name.Name
+	application := cozystack.ApplicationOfEtcdName(e.Name.Name)
+	switch {
+	case application != "" && !installedAlone:
+		return fmt.Errorf("it is part of Kubernetes application %s, whose keys or values are not available. "+
+			"If you have a private key for them, pass --identity. Otherwise create that application, and run this command again",
+			application)
+	case release != nil && release.Name == cozystack.ComputePlaneRelease:
+		parent, name := tenancy.TenantOf(e.Name.Namespace)
+		return fmt.Errorf("it is part of a Tenant's compute plane. Run 'import --identity FILE -n %s' on the same source, "+
+			"set computeplane: true in Tenant %s of namespace %s, and run this command again", e.Name.Namespace, name, parent)
+	}
+	return nil
 }
 
 // errCozystackMustInstall tells the user how to make Cozystack install the etcd, and with which sizes.

@@ -2,13 +2,14 @@ package planning
 
 import (
 	"encoding/json"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
 // From Cozystack v1.7 on, a value of a Tenant gives it a control plane. The Tenant returns without that value, or the
 // control plane would start before its keys and data.
 const (
 	ComputePlaneModule = "computeplane"
-	ComputePlaneName   = "computeplane-cluster"
+	ComputePlaneName   = cozystack.ComputePlaneRelease
 )
 
 // HadComputePlane reports whether the stored Tenant enables the module.

@@ -53,6 +53,8 @@ type ControlPlane struct {
 	// NeedsRestore means that this run gives it its data with a live restore. It has another key prefix now, or its
 	// data were deleted.
 	NeedsRestore bool
+	// Rebuilt means that one RestoreJob creates its application with its own etcd, and gives it its keys and data.
+	Rebuilt bool
 	// WhyOutdated is set if its data are of a later version of Kubernetes than its spec has.
 	WhyOutdated string
 	// RestoredAlone means that an earlier live restore has given it its data.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
@@ -26,6 +27,28 @@ func (cp *ControlPlane) IsApplication() bool {
 		return false
 	}
 	return cp.Stored.HelmRelease.Labels[cozystack.LabelApplicationKind] == cozystack.KindKubernetes
+}
+
+// SharedEtcdClaim returns the KamajiControlPlane that has to exist before an application on a shared etcd does. From
+// Cozystack v1.8 on, the chart gives an application its own etcd unless that object names another DataStore.
+//
+// Helm adopts the object. Cluster API's provider may act on it a moment earlier, so it starts no Pod, asks for no
+// address, and keeps the add-on that the application needs.
+func (cp *ControlPlane) SharedEtcdClaim() *unstructured.Unstructured {
+	version, _, _ := unstructured.NestedString(cp.Object.Object, "spec", "kubernetes", "version")
+	claim := &unstructured.Unstructured{}
+	claim.SetAPIVersion("controlplane.cluster.x-k8s.io/v1alpha1")
+	claim.SetKind("KamajiControlPlane")
+	claim.SetNamespace(cp.Name.Namespace)
+	claim.SetName(cp.Name.Name)
+	claim.Object["spec"] = map[string]any{
+		"dataStoreName": cp.DataStores[0],
+		"version":       version,
+		"replicas":      int64(0),
+		"network":       map[string]any{"serviceType": string(corev1.ServiceTypeClusterIP)},
+		"addons":        map[string]any{"konnectivity": map[string]any{}},
+	}
+	return claim
 }
 
 // warnOfNodeGroups warns of workers that a later Cozystack would not create.

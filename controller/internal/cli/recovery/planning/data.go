@@ -20,6 +20,9 @@ import (
 func (o *Options) planData(t *EtcdPlan, cp *ControlPlane) {
 	cp.NeedsRestore = false
 	cp.WhyLacksData = ""
+	if cp.Rebuilt && cp.data != dataOnOtherEtcd {
+		return
+	}
 	switch cp.data {
 	case dataWithEtcd:
 	case dataOnOtherEtcd:

@@ -5,12 +5,18 @@ import (
 	"slices"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 )
 
 // decide completes the findings to a plan for each etcd. It depends on nothing but them and the flags.
 func (o *Options) decide(found findings) []*EtcdPlan {
 	etcds := found.etcds
+	newest := found.newestSnapshot
 	for _, t := range etcds {
+		newest = state.Later(newest, t.RecordEnd)
+	}
+	for _, t := range etcds {
+		o.questionOwnEtcd(t, newest)
 		t.decideState()
 	}
 	o.assignMoved(etcds)
@@ -24,7 +30,9 @@ func (o *Options) decide(found findings) []*EtcdPlan {
 		func(t *EtcdPlan) error { return t.readErr },
 		(*EtcdPlan).checkLeftovers,
 		o.checkExclusions,
+		(*EtcdPlan).chooseRebuild,
 		o.planControlPlanes,
+		o.checkRebuild,
 		func(t *EtcdPlan) error { return t.planInstall(found.installs) },
 		o.checkCredentials,
 		(*EtcdPlan).checkPlanClasses,
@@ -41,7 +49,7 @@ func (o *Options) decide(found findings) []*EtcdPlan {
 		}
 		o.checkStates(t, found)
 	}
-	o.compareRecordEnds(etcds, found.newestSnapshot)
+	o.compareRecordEnds(etcds, newest)
 	useNewestTenants(etcds)
 
 	// An ancestor's etcd is of no concern if another etcd had the child's control planes later.

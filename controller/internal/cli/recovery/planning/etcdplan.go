@@ -29,6 +29,8 @@ type EtcdPlan struct {
 	// superseded means that one of its control planes was on another etcd after this etcd's last snapshot or logged
 	// write. That happens if a tenant gives up its own etcd, and its control planes continue on an ancestor's.
 	superseded bool
+	// ownRecord is the only control plane of an application's own etcd, and nil for any other etcd.
+	ownRecord *state.Record
 	observed
 	relatedObjects
 	state.State
@@ -94,11 +96,19 @@ func (t *EtcdPlan) StateOf(cp *ControlPlane) *state.State {
 	return cmp.Or(cp.Own, &t.State)
 }
 
+// JobState returns the state that the etcd's RestoreJob restores.
+func (t *EtcdPlan) JobState() *state.State {
+	if cp := t.Rebuilt(); cp != nil {
+		return t.StateOf(cp)
+	}
+	return &t.State
+}
+
 // States returns the states that this run starts to restore: the etcd's, and those of deleted control planes.
 func (t *EtcdPlan) States() []*state.State {
 	var states []*state.State
 	if t.Action == Restore {
-		states = append(states, &t.State)
+		states = append(states, t.JobState())
 	}
 	for _, cp := range t.ControlPlanes {
 		if cp.Own != nil && cp.NeedsRestore {

@@ -24,7 +24,8 @@ func (p *Planner) findEtcds(ctx context.Context, snapshots []*importer.Item) ([]
 	}
 	etcds = append(etcds, ofAncestors...)
 	if len(etcds) == 0 {
-		if excludesWholeChild := !p.AllNamespaces && len(p.recorded) > 0; excludesWholeChild {
+		mayExcludeAll := !p.AllNamespaces || len(p.ExcludedControlPlanes) > 0
+		if mayExcludeAll && len(p.recorded) > 0 {
 			return nil, nil
 		}
 		return nil, command.Errorf(command.ExitNotFound, "%s has no snapshot to recover, and no deleted control plane "+
@@ -74,7 +75,9 @@ func (p *Planner) groupByEtcd(snapshots []*importer.Item) []*EtcdPlan {
 			p.out.Notef("warning: skipped %s: %s\n", snapshot.Key, snapshot.Problem)
 			continue
 		}
-		if namesEtcd(p.Exclude, etcdOf(snapshot)) {
+		ownName, isOwn := ownControlPlane(etcdOf(snapshot))
+		excludesApplication := isOwn && len(snapshot.ControlPlanes) <= 1 && p.wishes().Excludes(ownName)
+		if namesEtcd(p.Exclude, etcdOf(snapshot)) || excludesApplication {
 			continue
 		}
 

@@ -60,7 +60,7 @@ func (p *Planner) observeAPIServers(ctx context.Context, t *EtcdPlan) error {
 // planInstall chooses the installer. The etcd must be installed before its restore, because only the release creates
 // the certificates and the DataStore.
 func (t *EtcdPlan) planInstall(installs install.Planner) error {
-	if t.Action != Restore {
+	if t.Action != Restore || t.Rebuilt() != nil {
 		return nil
 	}
 	request := install.Request{
@@ -101,5 +101,6 @@ func (t *EtcdPlan) planInstall(installs install.Planner) error {
 // MayStartEmpty reports whether the etcd is missing, and no API server would connect to an empty one.
 func (t *EtcdPlan) MayStartEmpty() bool {
 	noAPIServerConnects := t.usersErr == nil && len(t.stopCommands) == 0
-	return t.Action == Restore && t.Cluster == nil && noAPIServerConnects
+	isInstalledEmpty := t.Action == Restore && t.Cluster == nil && t.Rebuilt() == nil
+	return isInstalledEmpty && noAPIServerConnects
 }

@@ -43,6 +43,16 @@ func (t *EtcdPlan) Home() *NamespacePlan {
 	return t.Namespace(t.Name.Namespace)
 }
 
+// storedHome returns the stored description of the etcd's own namespace, which is empty if the source has none.
+func (t *EtcdPlan) storedHome() tenancy.Namespace {
+	for _, n := range t.StoredNamespaces {
+		if n.Name == t.Name.Namespace {
+			return n
+		}
+	}
+	return tenancy.Namespace{}
+}
+
 // HasTenants reports whether the namespaces were made by Cozystack.
 func (t *EtcdPlan) HasTenants() bool {
 	hasTenant := func(n *NamespacePlan) bool { return n.Tenant != nil }
@@ -81,7 +91,8 @@ func (t *EtcdPlan) selectNamespaces(stored []tenancy.Namespace, exclude []string
 
 	users := []string{t.Name.Namespace}
 	for _, n := range stored {
-		labelled := n.Labels[cozystack.LabelNamespaceEtcd] == t.Name.Namespace
+		// The label names the namespace of a shared etcd, which can have own etcds too.
+		labelled := n.Labels[cozystack.LabelNamespaceEtcd] == t.Name.Namespace && t.ownRecord == nil
 		canInherit := !nested || slices.Contains(tenancy.Ancestors(n.Name), t.Name.Namespace)
 		if labelled && canInherit && !slices.Contains(exclude, n.Name) {
 			users = append(users, n.Name)

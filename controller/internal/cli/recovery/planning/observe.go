@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -37,6 +38,8 @@ type observed struct {
 	leftBy string
 	// FailedStart means that such a cluster has never started.
 	FailedStart bool
+	// rebuiltBy names a RestoreJob with which an earlier run has recreated the application of an own etcd, if any.
+	rebuiltBy string
 	// earlier is the restore of an earlier run, whichever state it restores.
 	earlier earlierRestore
 	// failedJobs has the names of the earlier runs' failed RestoreJobs, by the name of their Backup.
@@ -131,7 +134,7 @@ func (p *Planner) observeJobs(ctx context.Context, t *EtcdPlan, jobs []backupsv1
 		t.JobNames = append(t.JobNames, job.Name)
 
 		progress := kinds.StateOf(job)
-		ofEarlierRun := strings.HasPrefix(job.Name, state.EtcdJobPrefix(t.Name.Name))
+		ofEarlierRun := t.isRecoveredBy(job)
 		movesData := strings.HasPrefix(job.Name, state.MoveJobPrefix)
 		failed := progress.Ended && !DataRestored(progress)
 		if failed && strings.HasPrefix(job.Name, state.JobPrefix) {
@@ -145,19 +148,44 @@ func (p *Planner) observeJobs(ctx context.Context, t *EtcdPlan, jobs []backupsv1
 				t.leftBy = job.Name
 				t.FailedStart = members.ClusterID(t.Cluster) == ""
 			}
+		case ofEarlierRun && isRebuildJob(job):
+			t.observeRebuild(job)
 		case ofEarlierRun:
 			if createdByJob(t.Cluster, job) && !t.earlier.exists() {
 				t.earlier = earlierRestore{job: job, ended: true}
 			}
 		case movesData && !failed:
 			t.liveJobs = append(t.liveJobs, job)
-		case !progress.Ended:
+		case !progress.Ended && !isDelegateOfRecovery(job):
 			if err := p.checkOtherRestore(ctx, t, job); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// isRecoveredBy reports whether a job is the command's restore of this etcd. Its name has only a short digest of the etcd's.
+func (t *EtcdPlan) isRecoveredBy(job *backupsv1alpha1.RestoreJob) bool {
+	ofOtherApplication := isRebuildJob(job) && job.Spec.TargetApplicationRef.Name != t.Application().Name
+	return strings.HasPrefix(job.Name, state.EtcdJobPrefix(t.Name.Name)) && !ofOtherApplication
+}
+
+// isDelegateOfRecovery reports whether a job does the work for the command's restore of an application.
+func isDelegateOfRecovery(job *backupsv1alpha1.RestoreJob) bool {
+	return strings.HasPrefix(job.Annotations[backupsv1alpha1.AnnotationRequester], job.Namespace+"/"+state.JobPrefix)
+}
+
+// observeRebuild takes a job that has restored the application. Several can have written to one cluster, and the last counts.
+func (t *EtcdPlan) observeRebuild(job *backupsv1alpha1.RestoreJob) {
+	t.rebuiltBy = job.Name
+	if t.Cluster == nil || job.Status.CompletedAt == nil || t.Cluster.GetCreationTimestamp().After(job.Status.CompletedAt.Time) {
+		return
+	}
+	followsEarlier := t.earlier.ended && t.earlier.job.CreationTimestamp.Before(&job.CreationTimestamp)
+	if !t.earlier.exists() || followsEarlier {
+		t.earlier = earlierRestore{job: job, ended: true}
+	}
 }
 
 // checkOtherRestore takes a running RestoreJob that is not part of this etcd's recovery. It refuses the etcd if that
@@ -168,7 +196,9 @@ func (p *Planner) checkOtherRestore(ctx context.Context, t *EtcdPlan, job *backu
 	if _, err := p.GetIfExists(ctx, backupName, backup); err != nil {
 		return err
 	}
-	if backup.Spec.ApplicationRef.Name == t.Name.Name {
+	restored := backup.Spec.ApplicationRef
+	ofItsApplication := backupstrategy.IsKubernetesApplication(restored) && restored.Name == t.Application().Name
+	if restored.Name == t.Name.Name || ofItsApplication {
 		return p.ErrRestoreRunning(t, job.Name)
 	}
 	return nil

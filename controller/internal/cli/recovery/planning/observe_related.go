@@ -3,6 +3,7 @@ package planning
 import (
 	"context"
 	"fmt"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -32,6 +33,9 @@ type relatedObjects struct {
 	candidates []*ControlPlane
 	// runElsewhere are the records of the control planes that have survived on another etcd.
 	runElsewhere []*state.Record
+
+	// applicationDeletedAt is when this cluster saw the deletion of an own etcd's application begin, or zero.
+	applicationDeletedAt time.Time
 
 	release install.Observed
 	// hasStagingSecret means that its namespace has the S3 credentials that stagingStrategy names.

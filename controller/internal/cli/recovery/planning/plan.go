@@ -71,6 +71,10 @@ type Planner struct {
 	scoped bool
 	// recorded has the control planes in the source's newest records, each with the snapshot that lists it.
 	recorded map[client.ObjectKey]*importer.Item
+	// etcdsOf has the etcds that have had each control plane, as far as the run has read them.
+	etcdsOf map[client.ObjectKey][]client.ObjectKey
+	// unwanted are the control planes of the etcds that have no plan.
+	unwanted []Omission
 }
 
 // NewPlanner returns a planner that still needs its source, and the functions that ask an etcd.
@@ -86,7 +90,20 @@ func (p *Planner) Plan(ctx context.Context) ([]*EtcdPlan, error) {
 		return nil, err
 	}
 	p.warnOfUnknownNames(found.etcds)
-	return p.decide(found), nil
+	etcds := p.decide(found)
+
+	p.etcdsOf = map[client.ObjectKey][]client.ObjectKey{}
+	for name, claims := range claimsOf(etcds) {
+		for _, c := range claims {
+			p.etcdsOf[name] = append(p.etcdsOf[name], c.etcd.Name)
+		}
+	}
+	return p.setAsideUnwanted(etcds), nil
+}
+
+// IsOnOtherEtcd reports whether the source has a control plane's data on another etcd than this one.
+func (p *Planner) IsOnOtherEtcd(t *EtcdPlan, controlPlane client.ObjectKey) bool {
+	return slices.ContainsFunc(p.etcdsOf[controlPlane], func(etcd client.ObjectKey) bool { return etcd != t.Name })
 }
 
 // Replan returns a new plan after the creation of the namespaces, which the first has assumed. Now only what the
@@ -98,7 +115,7 @@ func (p *Planner) Replan(ctx context.Context, first *EtcdPlan) (*EtcdPlan, error
 	if err := errors.Join(p.observeEach(ctx, t, t.ControlPlanes), p.observeCredentials(ctx, t)); err != nil {
 		return t, err
 	}
-	return t, errors.Join(p.planControlPlanes(t), p.checkCredentials(t))
+	return t, errors.Join(p.planControlPlanes(t), p.checkRebuild(t), p.checkCredentials(t))
 }
 
 // warnOfUnknownNames points out a mistyped name. It is no error, because a later run may no longer know the name.

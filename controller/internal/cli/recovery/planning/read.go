@@ -56,7 +56,7 @@ func (p *Planner) read(ctx context.Context) (findings, error) {
 	}
 
 	p.out.Progressf("Examining the tenants…")
-	readEach(ctx, etcds, p.observe, p.findOnOwnEtcd, p.readSource)
+	readEach(ctx, etcds, p.observe, p.findOnOwnEtcd, p.readSource, p.observeOwnEtcd)
 	for _, t := range etcds {
 		t.chooseAction()
 	}

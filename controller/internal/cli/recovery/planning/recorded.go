@@ -180,6 +180,9 @@ func holdBackPossiblyMoved(etcds []*EtcdPlan) {
 			if snapshot == nil || etcdOf(snapshot) == t.Name {
 				continue
 			}
+			if name, isOwn := ownControlPlane(etcdOf(snapshot)); isOwn && name != record.Name() {
+				continue
+			}
 			if t.VerdictOf(record).Returns() && snapshot.TakenAt.After(record.ListedAt) {
 				record.Obstacle = "it may have moved to etcd " + etcdOf(snapshot).String() +
 					", whose newer snapshots cannot be read. Decide about that etcd first"

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
@@ -20,14 +19,10 @@ const (
 
 // compareRecordEnds points out the etcds whose record ends well before the others'. A mirror also keeps the last copy
 // of a tenant that was deleted on purpose.
-func (o *Options) compareRecordEnds(etcds []*EtcdPlan, newestSnapshot time.Time) {
-	newest := newestSnapshot
+func (o *Options) compareRecordEnds(etcds []*EtcdPlan, newest time.Time) {
 	for _, t := range etcds {
-		newest = state.Later(newest, t.RecordEnd)
-	}
-
-	for _, t := range etcds {
-		if t.RecordEnd.IsZero() || t.Action != Restore {
+		// questionOwnEtcd has judged an own etcd.
+		if t.RecordEnd.IsZero() || t.Action != Restore || t.ownRecord != nil {
 			continue
 		}
 		needsNaming := o.Full && o.AllNamespaces && !namesEtcd(o.Include, t.Name)
@@ -55,12 +50,8 @@ func (o *Options) compareRecordEnds(etcds []*EtcdPlan, newestSnapshot time.Time)
 // overdueAt returns the time that is two intervals of the etcd's most frequent Plan after the end of its record.
 // Without a Plan, it is a week after that end.
 func (t *EtcdPlan) overdueAt() time.Time {
-	var plans []tenancy.Plan
-	if home := t.Home(); home != nil {
-		plans = home.Plans
-	}
 	var deadlines []time.Time
-	for _, plan := range plans {
+	for _, plan := range t.storedHome().Plans {
 		schedule, err := cron.Parse(plan.Spec.Schedule)
 		if err != nil {
 			continue

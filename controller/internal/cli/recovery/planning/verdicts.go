@@ -40,7 +40,7 @@ func (o *Options) applyVerdicts(t *EtcdPlan) error {
 		// The records of an etcd go back as far as its snapshots do.
 		longGone := verdict == state.LeftOut && record.Deleted != nil && record.Deleted.Intended
 		switch {
-		case longGone && t.Action != KeepRunning:
+		case longGone && !t.existsForItsControlPlanes():
 		case verdict.Returns():
 			index := slices.IndexFunc(t.candidates, func(cp *ControlPlane) bool { return cp.record == record })
 			t.ControlPlanes = append(t.ControlPlanes, t.candidates[index])
@@ -52,10 +52,15 @@ func (o *Options) applyVerdicts(t *EtcdPlan) error {
 		}
 	}
 
-	if t.Action == KeepRunning && len(t.ControlPlanes) == 0 {
+	if t.existsForItsControlPlanes() && len(t.ControlPlanes) == 0 {
 		return ErrUndecided
 	}
 	return nil
+}
+
+// existsForItsControlPlanes reports whether the plan has nothing to do unless a control plane returns.
+func (t *EtcdPlan) existsForItsControlPlanes() bool {
+	return t.Action == KeepRunning || t.ownRecord != nil
 }
 
 // clusterAnswers reports whether the cluster answers the question about a control plane. One that seems deleted may run
@@ -160,8 +165,11 @@ func (t *EtcdPlan) adviseStatesWithDeletions() {
 // Omissions returns the control planes that the run does not try to bring back, sorted by name. It adds those of the
 // source's newest snapshots that no plan accounts for.
 func (p *Planner) Omissions(etcds []*EtcdPlan) []Omission {
-	var omitted []Omission
+	omitted := slices.Clone(p.unwanted)
 	remaining := maps.Clone(p.recorded)
+	for _, omission := range omitted {
+		delete(remaining, omission.Name)
+	}
 	refused := map[client.ObjectKey]bool{}
 	for _, t := range etcds {
 		refused[t.Name] = t.Refused()

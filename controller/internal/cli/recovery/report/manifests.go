@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/execution"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
@@ -21,7 +23,7 @@ func (r *Report) printManifests() error {
 		return nil
 	}
 	for _, t := range r.Etcds {
-		if t.Err != nil && !r.DryRun {
+		if t.Rebuilt() != nil || (t.Err != nil && !r.DryRun) {
 			continue
 		}
 		if r.DryRun && r.ShowSecrets {
@@ -88,7 +90,7 @@ func (r *Report) printControlPlane(t *execution.Etcd, cp *planning.ControlPlane)
 		return nil
 
 	case cp.Stored.HelmRelease != nil:
-		return r.printCozystackApplication(cp)
+		return r.printCozystackApplication(t, cp)
 
 	case cp.Stored.Owner != "":
 		r.commentf("A %s created it. Create that again, so that the TenantControlPlane gets %s",
@@ -137,33 +139,46 @@ func (r *Report) printNewPrefixAdvice(cp *planning.ControlPlane) {
 		cp.IncludeFlag())
 }
 
-// printCozystackApplication says how to get a control plane back on Cozystack, where a Kubernetes application creates
-// it. That application has no setting for the schema.
-func (r *Report) printCozystackApplication(cp *planning.ControlPlane) error {
+// printCozystackApplication says how to get a control plane back on Cozystack, where a Kubernetes application creates it.
+func (r *Report) printCozystackApplication(t *execution.Etcd, cp *planning.ControlPlane) error {
 	release := cp.Stored.HelmRelease
 	kind := release.Labels[cozystack.LabelApplicationKind]
 	name := release.Labels[cozystack.LabelApplicationName]
 
+	printObject := r.YAML
 	if !cp.InOwnNamespace {
+		printObject = r.printCommented
 		r.commentf("Its keys were not restored. "+
 			"First create the Tenant of namespace %s, on this etcd, and run this command again.", cp.Name.Namespace)
 	}
+	if !t.Exists(cp) && !t.IsOwnEtcd() {
+		r.commentf("Apply this once, before its application exists. That application would otherwise get an empty etcd of its own.")
+		if err := printObject(claimWithPrefix(cp).Object); err != nil {
+			return err
+		}
+		r.Printf("---\n")
+	}
 	r.commentf("On Cozystack, create the %s application %s in namespace %s, with its previous values.",
 		kind, name, cp.Name.Namespace)
-	r.printNewPrefixAdvice(cp)
-	r.commentf("Data that are encrypted with aesgcm or KMS cannot move. For those, its TenantControlPlane must get %s",
-		dataStoreSettings(cp))
-
 	if !r.ShowSecrets {
 		r.commentf("--show-secrets prints the application with its values.")
 		return nil
 	}
 	application := cozystack.NewApplication(kind, cp.Name.Namespace, name).Object
 	application["spec"] = state.ValuesOf(release)
-	if !cp.InOwnNamespace {
-		return r.printCommented(application)
+	return printObject(application)
+}
+
+// claimWithPrefix returns a KamajiControlPlane that also gives the control plane its previous key prefix. The
+// application has no setting for that, and Helm leaves these fields as they are.
+func claimWithPrefix(cp *planning.ControlPlane) *unstructured.Unstructured {
+	claim := cp.SharedEtcdClaim()
+	spec := claim.Object["spec"].(map[string]any)
+	spec["dataStoreSchema"] = string(cp.Listed.DataStoreSchema)
+	if user := cp.Listed.DataStoreUsername; user != "" {
+		spec["dataStoreUsername"] = user
 	}
-	return r.YAML(application)
+	return claim
 }
 
 // printRelease prints the etcd's values and its HelmRelease, for an administrator who installs the etcd manually.

@@ -105,6 +105,8 @@ func (r *Report) describePlan(t *execution.Etcd, cp *planning.ControlPlane) (act
 		action = "stop, and replace its data"
 	case cp.Exists && t.Action == planning.Restore:
 		action = "restore its data"
+	case cp.Rebuilt && t.Action != planning.AlreadyRestored:
+		action = "restore and create"
 	case cp.Exists:
 		action = "keep"
 	case !r.CreatesControlPlanes():
@@ -141,6 +143,9 @@ func (r *Report) plannedChanges() notes {
 		}
 		if t.Installer.Description != "" {
 			changes.add(t.Name, t.Installer.Description)
+		}
+		if t.Rebuilt() != nil && startsRestore(t) {
+			changes.add(t.Name, "a RestoreJob recreates it with its application, from the stored values and keys")
 		}
 		if t.EnablesEtcd {
 			changes.add(t.Name.Namespace, "set etcd: true in the Tenant")

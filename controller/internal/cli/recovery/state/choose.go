@@ -70,6 +70,7 @@ func (s *State) newestCandidate() (*importer.Item, error) {
 		// checkNotEmpty decides about this one.
 		return allowed[len(allowed)-1], nil
 	}
+	candidates = s.withoutContinued(candidates)
 	slices.SortStableFunc(candidates, func(a, b *importer.Item) int { return b.TakenAt.Compare(a.TakenAt) })
 
 	var descriptions []string

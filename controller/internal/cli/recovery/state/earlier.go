@@ -128,7 +128,11 @@ func (s *State) ChangesDecisions() bool {
 // Annotate notes in a job that the user has confirmed the state, and which control planes return.
 func (s *State) Annotate(job *backupsv1alpha1.RestoreJob, rehearsal bool) error {
 	note := s.decisions
-	note.Newest = !s.SourceIsNewer()
+	// The job of an own etcd restores the state that the user has chosen for its control plane.
+	choseForControlPlane := s.request.isOwnEtcd() && slices.ContainsFunc(s.Records, func(c *Record) bool {
+		return c.Own != nil && c.Own.Fixed()
+	})
+	note.Newest = !s.SourceIsNewer() && !choseForControlPlane
 	note.Rehearsal = rehearsal
 	if s.OfEarlierRun() {
 		earlier := NoteOf(job)

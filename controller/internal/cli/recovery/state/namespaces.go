@@ -12,10 +12,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
-// readNamespaces reads what --full needs of the namespaces. The state's own document comes first. It can lack a
+// readNamespaces reads what --full or an own etcd needs of the namespaces. The state's own document comes first. It can lack a
 // namespace that was being deleted, and it lacks what belonged to a deleted control plane. Other copies have those.
 func (r Reader) readNamespaces(ctx context.Context, s *State) error {
-	if !r.Full || s.Snapshot == nil {
+	needed := r.Full || s.request.isOwnEtcd()
+	if !needed || s.Snapshot == nil {
 		return nil
 	}
 	var err error

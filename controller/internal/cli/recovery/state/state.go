@@ -37,7 +37,7 @@ type Reader struct {
 	// Patience is how long to wait for a mirror that is behind. Progressf reports that wait.
 	Patience  time.Duration
 	Progressf func(format string, args ...any)
-	// Full means that the namespaces are read too.
+	// Full means that the namespaces are read too. Those of an own etcd always are.
 	Full bool
 	// Seen gets each snapshot that is listed.
 	Seen *Sightings
@@ -92,6 +92,8 @@ type State struct {
 	controlPlane *client.ObjectKey
 	// lineageChosen means that --lineage has selected the state's lineage.
 	lineageChosen bool
+	// continued has the lineages whose data a later lineage has received.
+	continued []string
 	// deletion follows the last state of a control plane in the change log. It is nil for any other state.
 	deletion *changelogstate.Deletion
 
@@ -108,7 +110,7 @@ type State struct {
 	// DocumentSource is the snapshot with that document.
 	DocumentSource *importer.Item
 
-	// StoredNamespaces describes the namespaces, for --full. It is empty if the copies do not record them.
+	// StoredNamespaces describes the namespaces, for --full and for an own etcd. It is empty if the copies do not record them.
 	StoredNamespaces []tenancy.Namespace
 
 	// Records has the etcd's control planes, including the deleted ones.
@@ -143,6 +145,7 @@ func (r Reader) Read(ctx context.Context, request Request, snapshots []*importer
 		r.readEarlierRun,
 		check((*State).compareEarlierRun),
 		r.readEmptyLineages,
+		r.readSuccessions,
 		check((*State).chooseSnapshot),
 		asQuestion(r.followLog),
 		r.noteEnd,
