@@ -19,14 +19,20 @@ func TestATenantRestoresAnApplicationWithItsOwnEtcd(t *testing.T) {
 	etcd := stage.Login(t, tenant)
 	plugin := pluginOf(t, tenant)
 	stage.KubernetesClass(t, platform.Client, "etcd-s3", "own-clusters")
-	stage.ControlPlane(t, tenant, tenant.Release(), "prod")
-	f := &family{t: t, etcd: etcd}
-	f.put("prod", "old")
+	f := &family{t: t, etcd: etcd, child: tenant, prod: stage.ControlPlane(t, tenant, tenant.Release(), "prod")}
 	before, err := tenant.AwaitWhole(ctx, 1, time.Minute)
 	require.NoError(t, err)
 
 	stage.Plan(t, platform.Client, client.ObjectKey{Namespace: "own", Name: "prod"}, "Kubernetes", "own-clusters")
 	f.awaitPlan(tenant, "prod", "Scheduled")
+
+	t.Log("a snapshot from before the first start protects nothing, and another one follows once the control plane is ready")
+	require.Contains(t, plugin(3, "", "backup --wait --name early"), "has not started yet")
+	f.awaitVerdict("Starting NoBackup")
+	f.put("prod", "old")
+	f.setState("Ready")
+	f.awaitVerdict("Healthy Protected")
+
 	plugin(0, "", "backup --wait --name mine")
 	job, err := tenant.BackupJob(ctx, "mine")
 	require.NoError(t, err)
