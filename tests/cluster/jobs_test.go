@@ -80,8 +80,13 @@ func (tn *tenant) restore(backup string, options map[string]any) job {
 		BackupRef: corev1.LocalObjectReference{Name: backup}, Options: &runtime.RawExtension{Raw: raw},
 	}}
 	require.NoError(tn.t, tn.Create(tn.t.Context(), j))
-	return job{j.Name, func(ctx context.Context) (progress, error) {
-		err := tn.Get(ctx, tn.key(j.Name), j)
+	return tn.restoreJobNamed(j.Name)
+}
+
+func (tn *tenant) restoreJobNamed(name string) job {
+	return job{name, func(ctx context.Context) (progress, error) {
+		j := &backupsv1alpha1.RestoreJob{}
+		err := tn.Get(ctx, tn.key(name), j)
 		s := j.Status
 		return progressOf(s.Phase.Terminal(), s.Phase == backupsv1alpha1.RestoreJobSucceeded, s.Message, s.Conditions), err
 	}}

@@ -37,15 +37,17 @@ func TestOwnEtcd(t *testing.T) {
 	}
 }
 
-// ownApplication is the only application of a Tenant. Its own etcd has three members.
+// ownApplication is the only application of a Tenant, and has its own etcd.
 type ownApplication struct {
 	pluginUser
 	plane controlPlane
 }
 
-// newOwnApplication creates whatever is missing, and waits until the application is protected.
-func newOwnApplication(root *tenant) ownApplication {
-	plane := root.createCozyTenant(ownEtcdTenant, map[string]any{}).createCozyApplication("prod", 3)
+func newOwnApplication(root *tenant) ownApplication { return newOwnApplicationOf(root, ownEtcdTenant, 3) }
+
+// newOwnApplicationOf creates whatever is missing in a Tenant, and waits until the application is protected.
+func newOwnApplicationOf(root *tenant, tenantName string, members int) ownApplication {
+	plane := root.createCozyTenant(tenantName, map[string]any{}).createCozyApplication("prod", members)
 	a := ownApplication{pluginUser: plane.newPlugin(), plane: plane}
 
 	plan := &backupsv1alpha1.Plan{ObjectMeta: a.meta("prod")}

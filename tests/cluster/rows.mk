@@ -28,6 +28,7 @@ CLUSTER_TEST_cozystack := TestCozystack$$/$(OPERATION)
 CLUSTER_TEST_cozystack-recovery := TestCozystackRecovery
 CLUSTER_TEST_own-etcd := TestOwnEtcd$$/$(OPERATION)
 CLUSTER_TEST_whole := TestOnlyAWholeStateCounts
+CLUSTER_TEST_deleted-application := TestDeletedApplication$$/($(OPERATION))
 CLUSTER_TEST_deleted-claim := TestClaimOfTheOnlyMember
 CLUSTER_TEST_one-restart := TestOneRestartPerMember
 CLUSTER_TEST_point-in-time := TestPointInTimeNamespace
