@@ -34,6 +34,8 @@ For a Kubernetes application, it shows the health, protection, newest Backup, re
 and the conditions of its Plans. If the controller's Lease does not show that this is current, health and protection are Unknown. The exit
 code is 3 if there is a problem. The problems of an application's own etcd are listed too. If that is the namespace's only etcd, the
 application is the default, and --etcd shows the etcd. The newest Backup of Cozystack's own strategy is shown, but does not count as protection.
+A deleted application with its own etcd is shown with the time until which it can return, and the command that brings it back.
+That needs no attention, unless the controller has not seen the deletion.
 
 With -A, each etcd gets one line from the API server alone, and those that need attention come first. An alarm then shows as Unavailable
 once the members are unready, and by its name after the controller's next check.
