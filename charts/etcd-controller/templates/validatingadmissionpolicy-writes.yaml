@@ -27,7 +27,7 @@ spec:
       - {apiGroups: [backups.cozystack.io], apiVersions: ["*"], resources: [backups, plans], operations: [CREATE, UPDATE, DELETE]}
       - {apiGroups: [cert-manager.io], apiVersions: ["*"], resources: [certificates], operations: [UPDATE]}
       - {apiGroups: [controlplane.cluster.x-k8s.io], apiVersions: ["*"], resources: [kamajicontrolplanes], operations: [UPDATE]}
-      - {apiGroups: [coordination.k8s.io], apiVersions: ["*"], resources: [leases], operations: [CREATE, UPDATE]}
+      - {apiGroups: [coordination.k8s.io], apiVersions: ["*"], resources: [leases], operations: [CREATE, UPDATE, DELETE]}
       - {apiGroups: [helm.toolkit.fluxcd.io], apiVersions: ["*"], resources: [helmreleases], operations: [UPDATE]}
       - {apiGroups: [kamaji.clastix.io], apiVersions: ["*"], resources: [tenantcontrolplanes], operations: [UPDATE]}
       - {apiGroups: [rbac.authorization.k8s.io], apiVersions: ["*"], resources: [rolebindings], operations: [CREATE, UPDATE]}

@@ -87,6 +87,7 @@ func (w *wiring) setupRestores() {
 	releases := &restorecleanup.Uninstaller{Common: w.Common, Finished: restorejob.Finished}
 	orphans := &checkpoint.Sweeper{Store: restores.Checkpoints, Jobs: w.Uncached}
 	retained := &volumes.Sweeper{Client: w.Client, Reader: w.Uncached, Now: time.Now}
+	locks := &restorecleanup.Locks{Common: w.Common, Store: w.uncachedLocks(), Leases: w.leases}
 
 	w.add("RestoreJobs", w.guard.Wrap, restores)
 	w.add("the fence controller", w.guard.Wrap, &lock.FenceReconciler{
@@ -104,5 +105,6 @@ func (w *wiring) setupRestores() {
 		w.mgr.Add(statemachine.Every(staging.SweepInterval, "delete the staged snapshots of finished restores",
 			restores.Staging().Sweep)),
 		w.mgr.Add(statemachine.Every(volumes.SweepInterval, "release retained volumes", retained.Sweep)),
+		w.mgr.Add(statemachine.Every(restorecleanup.LockSweepInterval, "delete the locks of deleted etcds", locks.Sweep)),
 	)
 }

@@ -235,6 +235,7 @@ rules:
   - leases
   verbs:
   - create
+  - delete
   - get
   - list
   - update
@@ -326,6 +327,7 @@ rules:
   resources:
   - datastores
   verbs:
+  - get
   - list
   - watch
 - apiGroups:

@@ -9,6 +9,8 @@
 //     Namespace: see package fence.
 //   - The highest revision that clients may have seen.
 //   - The periods in which live restores wrote keys.
+//
+// Package restorecleanup deletes the Lease once nothing is left of its etcd.
 package lock
 
 import (

@@ -22,7 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
-// +kubebuilder:rbac:groups=coordination.k8s.io,resources=leases,verbs=get;list;watch;create;update
+// +kubebuilder:rbac:groups=coordination.k8s.io,resources=leases,verbs=get;list;watch;create;update;delete
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs;restorejobs,verbs=get;list;watch
 
 // DefaultQueueLimit is how long a job waits for the lock before it fails.
@@ -89,6 +89,18 @@ func (s *Store) Save(ctx context.Context, l *Lock) error {
 		return fmt.Errorf("save the lock %s: %w", l.Key(), err)
 	}
 	l.lease = lease
+	return nil
+}
+
+// Delete deletes the Lease with all that it stores. It does nothing if the Lease has changed since it was read.
+func (s *Store) Delete(ctx context.Context, l *Lock) error {
+	if l.lease == nil {
+		return nil
+	}
+	err := s.Client.Delete(ctx, l.lease, client.Preconditions{UID: &l.lease.UID, ResourceVersion: &l.lease.ResourceVersion})
+	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
+		return fmt.Errorf("delete the lock %s: %w", l.Key(), err)
+	}
 	return nil
 }
 

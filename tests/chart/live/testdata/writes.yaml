@@ -415,6 +415,7 @@
   writes:
     - create: {}
     - update: &hold {spec: {holderIdentity: a}}
+    - delete: true
 
 - name: the controller's Leases
   absent: true
@@ -431,6 +432,7 @@
   object: {apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {namespace: kube-system, name: kube-scheduler}}
   writes:
     - {update: *hold, refused: *foreign}
+    - {delete: true, refused: *foreign}
     - {create: {metadata: {name: other}}, refused: *foreign}
 
 - name: the takeover's RoleBinding
