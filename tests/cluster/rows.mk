@@ -35,6 +35,7 @@ CLUSTER_TEST_point-in-time := TestPointInTimeNamespace
 CLUSTER_TEST_point-in-time-latest := TestPointInTimeLatest
 CLUSTER_TEST_customer := TestCustomer
 CLUSTER_TEST_undo := TestUndo$$
+CLUSTER_TEST_undo-without-log := TestUndoWhileTheStoreRefusesTheChangeLog
 CLUSTER_TEST_cancelled-backup := TestCancelledBackup/$(OPERATION)
 CLUSTER_TEST_power-cut := TestPowerCut
 CLUSTER_TEST_crashing-members := TestCrashingMembers

@@ -2,14 +2,18 @@ package cluster
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
+	"path"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 )
 
@@ -57,6 +61,37 @@ func TestUndo(t *testing.T) {
 	requireValue("shop", "new")
 	plugin.pasteUndo(output)
 	requireValue("shop", "old")
+}
+
+func TestUndoWhileTheStoreRefusesTheChangeLog(t *testing.T) {
+	c := connectParallel(t)
+	c.needKamaji(t)
+	proxy := c.startSlowStore(t)
+	var refuses atomic.Bool
+	forward := proxy.forward
+	proxy.forward = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if refuses.Load() && r.Method == http.MethodPut && path.Ext(r.URL.Path) == ".seg" {
+			http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
+			return
+		}
+		forward.ServeHTTP(w, r)
+	})
+	class := c.newClass(t, backupsv1alpha1.VerificationStored, proxy.endpoint)
+
+	tn := c.install(t, map[string]any{"replicas": 1})
+	plugin := tn.newPlugin()
+	prod := tn.startNamedControlPlane("prod")
+	prod.set("shop", "note", "old")
+	tn.planWithChangeLogIn(class.Name)
+	base := tn.awaitBaseOtherThan("")
+
+	refuses.Store(true)
+	prod.set("shop", "note", "new")
+	output := plugin.mustRun("restore", base, "--control-plane", "prod")
+	require.Regexp(t, " old$", prod.contents("shop")["ConfigMap note"])
+
+	require.NotContains(t, plugin.pasteUndo(output), "--to-revision")
+	require.Regexp(t, " new$", prod.contents("shop")["ConfigMap note"])
 }
 
 // pasteUndo runs the undo of a restore's output in a shell, confirms it, and returns the command.

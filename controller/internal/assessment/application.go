@@ -13,6 +13,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
 // maxApplicationWindows limits the size of a KubernetesProtection. The newest windows are kept.
@@ -284,6 +285,10 @@ func (a Application) protection(
 		return etcdVerdict(a, unknown, protectionMessages[unknown])
 	}
 
+	if len(kamaji.DataOverrides(a.ControlPlane)) > 0 && hasProblem(a.Etcd, protectionv1alpha1.ProblemPartUnprotected) {
+		return etcdVerdict(a, protectionv1alpha1.NotRestorable,
+			"It keeps a part of its data in another DataStore, whose etcd may not be protected.")
+	}
 	if a.Sources.missingFromNewest {
 		return badVerdict(protectionv1alpha1.Overdue,
 			"The newest Backup of its etcd has no complete state of this application.", backupCommand...)
@@ -299,12 +304,10 @@ func (a Application) etcdProtection() protectionv1alpha1.Protection {
 		return protectionv1alpha1.ProtectionUnknown
 	}
 
-	has := func(reason string) bool {
-		return slices.ContainsFunc(a.Etcd.Attention, func(p problem) bool { return p.Reason == reason })
-	}
 	onlyDoesNotFit := a.Etcd.Protection == protectionv1alpha1.NotRestorable &&
-		has(string(protectionv1alpha1.NotRestorable))
-	if onlyDoesNotFit {
+		hasProblem(a.Etcd, string(protectionv1alpha1.NotRestorable))
+	// An unprotected part may be another control plane's, so the caller decides about it.
+	if onlyDoesNotFit || (a.Etcd.Protection == protectionv1alpha1.NotRestorable && isBackedUp(a.Etcd)) {
 		return protectionv1alpha1.Protected
 	}
 	return a.Etcd.Protection

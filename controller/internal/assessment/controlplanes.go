@@ -45,6 +45,7 @@ type controlPlane struct {
 	scaledToZero bool
 	// startDeadline is when the first API server must be ready. It is zero once the control plane has been ready.
 	startDeadline time.Time
+	overrides     []override
 }
 
 func controlPlaneOf(tcp *kamajiv1alpha1.TenantControlPlane, restore RestoreState) controlPlane {
@@ -210,9 +211,11 @@ type controlPlaneIndex struct {
 	byStore map[string][]controlPlane
 }
 
-func (index *controlPlaneIndex) add(tcp *kamajiv1alpha1.TenantControlPlane, restore RestoreState) {
+func (index *controlPlaneIndex) add(tcp *kamajiv1alpha1.TenantControlPlane, restore RestoreState, overrides []override) {
+	plane := controlPlaneOf(tcp, restore)
+	plane.overrides = overrides
 	store := DataStoreOf(tcp)
-	index.byStore[store] = append(index.byStore[store], controlPlaneOf(tcp, restore))
+	index.byStore[store] = append(index.byStore[store], plane)
 }
 
 // DataStores indexes DataStores by the namespaces of their endpoints. An etcd is then compared only with the
@@ -246,11 +249,12 @@ func (l *loader) readControlPlanes(ctx context.Context) error {
 	index.stores = DataStores{}
 	index.byStore = map[string][]controlPlane{}
 
-	var restoreErr error
+	var readErr error
 	add := func(tcp *kamajiv1alpha1.TenantControlPlane) {
-		restore, err := ReadRestoreState(ctx, l.Reader, tcp)
-		restoreErr = cmp.Or(restoreErr, err)
-		index.add(tcp, restore)
+		restore, restoreErr := ReadRestoreState(ctx, l.Reader, tcp)
+		overrides, overridesErr := readOverrides(ctx, l.Reader, tcp)
+		readErr = cmp.Or(readErr, restoreErr, overridesErr)
+		index.add(tcp, restore, overrides)
 	}
 	err := addAll(ctx, l, &kamajiv1alpha1.DataStoreList{}, index.stores.Add)
 	if err == nil {
@@ -258,7 +262,7 @@ func (l *loader) readControlPlanes(ctx context.Context) error {
 	}
 	kamajiNotInstalled := meta.IsNoMatchError(err)
 	index.known = err == nil || kamajiNotInstalled
-	return cmp.Or(err, restoreErr)
+	return cmp.Or(err, readErr)
 }
 
 // controlPlanesOf returns the control planes that use an etcd. With l.Redact, the control planes in other namespaces

@@ -103,6 +103,8 @@ func (e *Etcd) concludeProtection(listed bool) {
 	case len(e.fitProblems()) > 0 || e.denials().write != "":
 		// This comes last, because the user can still get past the refusal at the time of the restore.
 		e.Protection = protectionv1alpha1.NotRestorable
+	case len(e.partProblems()) > 0:
+		e.Protection = protectionv1alpha1.NotRestorable
 	default:
 		e.Protection = protectionv1alpha1.Protected
 	}
@@ -130,6 +132,7 @@ func (e *Etcd) backupProblems() []problem {
 		e.snapshotProblems(),
 		e.storeProblems(),
 		e.fitProblems(),
+		e.partProblems(),
 	)
 }
 

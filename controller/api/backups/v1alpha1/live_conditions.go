@@ -35,6 +35,13 @@ const ReasonReadingBack = "ReadingBack"
 // become ready.
 const ReasonControlPlaneNotReady = "ControlPlaneNotReady"
 
+// ReasonTargetLost fails a RestoreJob that has restored the data, if their etcd or their control plane was deleted,
+// recreated or moved before the job ended.
+const ReasonTargetLost = "TargetLost"
+
+// ReasonNetworkMismatch refuses data that were written with other network settings than their control plane has now.
+const ReasonNetworkMismatch = "NetworkMismatch"
+
 // ReasonControllerRestarted fails a RestoreJob if the controller has restarted repeatedly during the same step.
 const ReasonControllerRestarted = "ControllerRestarted"
 

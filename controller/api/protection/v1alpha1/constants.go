@@ -86,6 +86,8 @@ const (
 	ProblemStoreUnreadable   = "StoreUnreadable"
 	// ProblemStoreDenied means that the store refuses a kind of request. The message names the permission.
 	ProblemStoreDenied = "StoreDenied"
+	// ProblemPartUnprotected means that a control plane keeps a part of its data in an etcd that is not protected.
+	ProblemPartUnprotected = "PartUnprotected"
 	// ProblemClaimTerminating means that a member's claim is being deleted, so that only its Pod keeps the volume.
 	ProblemClaimTerminating = "ClaimTerminating"
 	// ProblemChangeLogHeld means that a base keeps the change log for longer than the Plan's retention would.

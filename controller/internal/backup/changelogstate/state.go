@@ -171,17 +171,22 @@ func (s State) indexToDrop(ended []Log) int {
 func (s State) Audited(logID string, base, target int64) error {
 	for _, mismatch := range s.Ledger.Mismatches {
 		// A restore notices a damaged log itself, and may then succeed from a mirror.
-		if mismatch.LogID != logID || mismatch.Damaged {
-			continue
-		}
-		overlaps := max(base, mismatch.From) < min(target, mismatch.To)
-		if overlaps {
+		if !mismatch.Damaged && mismatch.overlaps(logID, base, target) {
 			return fmt.Errorf(
 				"%w between revisions %d and %d: %s. Choose a target before %s, or a later Backup as the base",
 				ErrMismatch, mismatch.From, mismatch.To, mismatch.Finding, text.Time(mismatch.Since))
 		}
 	}
 	return nil
+}
+
+// FailedAudit is like Audited, but also counts a range that the audit could not read.
+func (s State) FailedAudit(logID string, base, target int64) bool {
+	return slices.ContainsFunc(s.Ledger.Mismatches, func(m Mismatch) bool { return m.overlaps(logID, base, target) })
+}
+
+func (m Mismatch) overlaps(logID string, base, target int64) bool {
+	return m.LogID == logID && max(base, m.From) < min(target, m.To)
 }
 
 // Head returns the head of a change log, or nil if this Kubernetes cluster has no record of the log.

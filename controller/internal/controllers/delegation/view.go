@@ -37,6 +37,8 @@ var reasonsWithSafeMessages = sets.New(
 	backupsv1alpha1.ReasonControlPlaneHalfRestored,
 	backupsv1alpha1.ReasonBackupHalfRestored,
 	backupsv1alpha1.ReasonControlPlaneNotReady,
+	backupsv1alpha1.ReasonTargetLost,
+	backupsv1alpha1.ReasonNetworkMismatch,
 	backupsv1alpha1.ReasonControlPlaneNotInBackup,
 	backupsv1alpha1.ReasonConcurrentRestore,
 )

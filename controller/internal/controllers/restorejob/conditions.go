@@ -99,7 +99,7 @@ func setTargetCondition(rc *steps.Context, c status.Conditions) {
 		note += "; the end of the change log is unverified"
 	}
 	c.Set(backupsv1alpha1.ConditionRecoveryTarget, metav1.ConditionTrue, reason,
-		"%s%s", steps.DescribeTarget(point), note)
+		"%s%s", steps.DescribeTarget(rc.Checkpoint), note)
 }
 
 // setSafetyCondition reports the safety snapshot.

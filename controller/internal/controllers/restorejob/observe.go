@@ -69,9 +69,13 @@ func (r *Reconciler) observe(ctx context.Context, job *backupsv1alpha1.RestoreJo
 		observeSnapshots,
 		steps.ObserveControlPlanes,
 		steps.ObserveScaleDownRefusal,
+		steps.ObserveUndo,
 	)
 	if err != nil {
 		return nil, err
+	}
+	if steps.AboutToSucceed(rc.State, Decide) {
+		steps.ObserveTarget(ctx, rc)
 	}
 	return rc, nil
 }

@@ -24,7 +24,8 @@ var Table = statemachine.Table[state.Observed, *steps.Context, steps.Detail]{
 
 	// 4. The status reports the outcome only after everything that users can see is back in order.
 	{Name: "outcome recorded", When: state.Decided, Rules: slices.Concat(
-		replace.PurgeRules, steps.ScaleUpRules, live.DowntimeRules, steps.DiscardSafetyRules,
+		replace.PurgeRules, steps.ScaleUpRules, steps.FlushUndoRules, live.DowntimeRules,
+		steps.AwaitUndoRules, steps.DiscardSafetyRules,
 		replace.FinalizeClusterRules, steps.HistoryRules, replace.ReleaseVolumesRules, steps.KeepCheckpointRules,
 		replace.ResumeRules, replace.RemoveFenceRules, replace.APIServerRules, steps.ResultRules,
 	)},

@@ -169,7 +169,7 @@ func decideCases() []decideCase {
 	return slices.Concat(finalCases(), releaseCleanupCases(), waitingCases(), lostCheckpointCases(), untouchedCases(), lockCases(),
 		reversibleCases(), safetyCases(), volumeCases(), deletedCases(), expiredIntentCases(), lateRefusalCases(), rollbackCases(),
 		memberCases(), reportCases(), alarmCases(), apiServerCases(), phaseOverwrittenCases(), alreadyRunCases(), historyCases(), liveCases(),
-		liveSafetyCases(), recoveryCases(), downloadCases(), purgeCases(), markCases())
+		liveSafetyCases(), recoveryCases(), downloadCases(), purgeCases(), markCases(), endCases())
 }
 
 func TestDecide(t *testing.T) {

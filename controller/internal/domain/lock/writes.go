@@ -39,6 +39,20 @@ func (l *Lock) RecordWrite(w LiveWrite) {
 	l.Writes = l.Writes[max(0, len(l.Writes)-maxLiveWrites):]
 }
 
+// WriteAfter returns the latest live restore that began to write after exactly this revision. A restore of that revision
+// undoes it. The receiver may be nil.
+func (l *Lock) WriteAfter(revision int64) (_ LiveWrite, found bool) {
+	if l == nil || revision == 0 {
+		return LiveWrite{}, false
+	}
+	for _, w := range slices.Backward(l.Writes) {
+		if w.After == revision {
+			return w, true
+		}
+	}
+	return LiveWrite{}, false
+}
+
 // WithWrites returns a lock that is only good for HalfWritten. It also has the periods of another tool's restores,
 // which a change log shows between the times since and at. The lock's clock and the log's may differ.
 func (l *Lock) WithWrites(others []LiveWrite, since, at time.Time) *Lock {

@@ -26,7 +26,7 @@ func EffectOfFailedRestore(job *backupsv1alpha1.RestoreJob) RestoreEffect {
 	switch reason {
 	case backupsv1alpha1.ReasonWriteUnfinished, backupsv1alpha1.ReasonControlPlaneNotReady:
 		return Outage
-	case backupsv1alpha1.ReasonUndeleteUnfinished:
+	case backupsv1alpha1.ReasonUndeleteUnfinished, backupsv1alpha1.ReasonTargetLost:
 		return Changed
 	}
 

@@ -129,6 +129,14 @@ var Restore = Table{
 		Command: showStatus,
 		NoRetry: true,
 	},
+	backupsv1alpha1.ReasonTargetLost: {
+		Text:    "Unless that was intended, bring back what the message names, and restore again. To see what exists",
+		Command: showStatus,
+		NoRetry: true,
+	},
+	backupsv1alpha1.ReasonNetworkMismatch: {
+		Text: "Give the control plane the value that the message names, or restore only selected objects",
+	},
 	backupsv1alpha1.ReasonIncomplete: {
 		Text:    "The cluster has the right data, so do not restore again. Get its remaining members running",
 		Command: showStatus,

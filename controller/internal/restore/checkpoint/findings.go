@@ -137,6 +137,8 @@ type Review struct {
 	Recreated []string `json:"recreated,omitempty"`
 	// ControlPlaneUID identifies the control plane that the options name.
 	ControlPlaneUID string `json:"controlPlaneUID,omitempty"`
+	// Users has the UIDs of the control planes that get data, by namespace/name, unless the options name one.
+	Users map[string]string `json:"users,omitempty"`
 
 	// RemovedNodes joined after the backup, and ReturningNodes were deleted after it. Both are set only for Replace.
 	RemovedNodes   Names `json:"removedNodes,omitzero"`
@@ -194,3 +196,8 @@ func (cp *Checkpoint) AcceptsVolumeDeletion() bool {
 
 // Skips reports whether a live restore leaves the keys below a prefix unchanged. The receiver may be nil.
 func (f *Findings) Skips(prefix string) bool { return f != nil && slices.Contains(f.Skipped, prefix) }
+
+// HasWarning reports whether the review has a warning with this code. The receiver may be nil.
+func (f *Findings) HasWarning(code string) bool {
+	return f != nil && slices.ContainsFunc(f.Warnings, func(note Note) bool { return note.Code == code })
+}

@@ -27,6 +27,7 @@ const (
 const (
 	CodeWarning             = "Warning"
 	CodeLeasedKeysDropped   = "LeasedKeysDropped"
+	CodePartOnly            = "PartOnly"
 	CodePredecessorRestored = "PredecessorRestored"
 	CodePrimaryMissing      = "PrimaryMissing"
 	CodePurgePlanned        = "PurgePlanned"

@@ -29,6 +29,8 @@ type Options struct {
 	// ControlPlaneUID restricts the restore to data that were recorded for this UID. The warnings of such a restore
 	// mention neither other control planes nor the store.
 	ControlPlaneUID string `json:"controlPlaneUID,omitempty"`
+	// OnlyOverrides is true if ControlPlane uses this etcd only through its dataStoreOverrides. No user sets it.
+	OnlyOverrides bool `json:"onlyOverrides,omitempty"`
 	// FromPrefix is where the snapshot has the keys that are written below Prefix, if the two differ. It starts and
 	// ends with a slash.
 	FromPrefix string `json:"fromPrefix,omitempty"`

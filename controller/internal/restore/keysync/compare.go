@@ -7,6 +7,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 )
 
 const (
@@ -28,7 +29,8 @@ type Diff struct {
 	// Running are the restored prefixes that have the lease of a running API server.
 	Running []string
 	deleted deletedObjects
-	// wasEmpty is true if the running etcd has no key that the restore compares.
+	// wasEmpty is true if the running etcd has no key that the restore compares, or gets a whole control plane where it
+	// has none.
 	wasEmpty bool
 	// encryptionKeys are the keys of the values to write. They are collected only for a partial restore.
 	encryptionKeys []database.EncryptionKey
@@ -45,9 +47,11 @@ func (s *Syncer) Compare(ctx context.Context) (*Diff, error) {
 	diff := &Diff{wasEmpty: true}
 	s.missingUIDs = map[string]bool{}
 
+	var wasWhole, getsProof bool
 	all := prefixSpan(s.prefix)
 	live := observing(s.liveEntries(ctx, all), func(key []byte) {
 		diff.wasEmpty = false
+		wasWhole = wasWhole || life.ProvesWhole(key[len(s.prefix):])
 		s.noteRunningAPIServer(diff, key)
 	})
 	for change, err := range s.changes(s.snapshotEntries(all), live) {
@@ -57,7 +61,9 @@ func (s *Syncer) Compare(ctx context.Context) (*Diff, error) {
 		if err := s.addToDiff(diff, change); err != nil {
 			return nil, err
 		}
+		getsProof = getsProof || life.ProvesWhole(change.Key[len(s.prefix):])
 	}
+	diff.wasEmpty = diff.wasEmpty || (getsProof && !wasWhole)
 	return diff, nil
 }
 

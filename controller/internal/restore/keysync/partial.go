@@ -27,7 +27,11 @@ func (s *Syncer) limitTo(selected checkpoint.Selection) error {
 		return nil
 	}
 
-	filter, refusal, err := selection.Resolve(selected, s.snapshot, string(s.prefix))
+	resolve := selection.Resolve
+	if s.undoes {
+		resolve = selection.ResolveUndo
+	}
+	filter, refusal, err := resolve(selected, s.snapshot, string(s.prefix))
 	if err != nil {
 		return err
 	}
@@ -89,7 +93,7 @@ func (c *connection) inspect(ctx context.Context, s *Syncer) (selection.Findings
 	}
 
 	var all selection.Findings
-	if !c.request.Resumed {
+	if !c.request.Resumed && !c.request.OnlyOverrides {
 		refusal, err := s.checkRemains(ctx, c.request.OfControlPlane)
 		if err != nil {
 			return all, err

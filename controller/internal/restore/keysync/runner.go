@@ -66,6 +66,10 @@ type Request struct {
 	Prefix  string
 	// OfControlPlane is true if Prefix is that of a TenantControlPlane.
 	OfControlPlane bool
+	// OnlyOverrides is true if that control plane keeps only some resources in this etcd, and so is never whole here.
+	OnlyOverrides bool
+	// Undoes is true if the snapshot has the state before an earlier restore, which may lack a selected type.
+	Undoes bool
 	// FromPrefix is where the snapshot has the keys. It is empty if the snapshot has them below Prefix.
 	FromPrefix string
 	// MachinesGone is true if the machines of the control plane below FromPrefix no longer exist. Their Nodes are then
@@ -104,7 +108,8 @@ func (req Request) snapshotPrefix() string {
 type Preview struct {
 	Verified snapshotinfo.Verified
 	// Facts describe the snapshot. For a partial restore, they have only the encryption keys of the values to write.
-	Facts database.Facts
+	Facts    database.Facts
+	Networks Networks
 	// Scope counts the changes. If the restore is refused, it also has the reason and the message.
 	Scope checkpoint.Scope
 	// Warnings are about the result of the restore.
@@ -241,6 +246,7 @@ func newSyncerFor(ctx context.Context, req Request, opened *verifier.OpenSnapsho
 		s.recreatedPrefixes = exceptions.Recreated
 	}
 
+	s.undoes = req.Undoes
 	if err := s.limitTo(req.Selection); err != nil {
 		return nil, err
 	}
@@ -315,6 +321,7 @@ func (c *connection) preview(
 	return &Preview{
 		Verified:  opened.Verified,
 		Facts:     facts,
+		Networks:  networksOf(s.snapshot.Range, s.controlPlanes),
 		Scope:     scope,
 		Warnings:  findings.Warnings,
 		Remainder: findings.Remainder,

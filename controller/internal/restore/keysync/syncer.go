@@ -49,6 +49,8 @@ type Syncer struct {
 	// filter limits a partial restore. It is nil for a whole restore.
 	filter  *selection.Filter
 	addOnly bool
+	// undoes is Request.Undoes.
+	undoes bool
 	// snapshotRefusal is set if the snapshot lacks what the request selects. The Syncer writes nothing in that case.
 	snapshotRefusal *checkpoint.Refusal
 	// withheldKeys must not be written, and adjustedValues replace the snapshot's values. Both come from the last

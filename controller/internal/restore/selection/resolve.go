@@ -22,17 +22,24 @@ const resourceOption = "spec.options.onlyResources: "
 
 // Resolve looks up a selection in a snapshot. It returns either a Filter or a refusal.
 func Resolve(s checkpoint.Selection, snapshot kube.Snapshot, prefix string) (*Filter, *checkpoint.Refusal, error) {
+	return resolve(&Filter{prefix: prefix}, s, snapshot)
+}
+
+// ResolveUndo is like Resolve, for the state before an earlier restore. It accepts a type without objects, because that
+// restore may have brought all of them back.
+func ResolveUndo(s checkpoint.Selection, snapshot kube.Snapshot, prefix string) (*Filter, *checkpoint.Refusal, error) {
+	return resolve(&Filter{prefix: prefix, acceptsEmptyTypes: true}, s, snapshot)
+}
+
+func resolve(f *Filter, s checkpoint.Selection, snapshot kube.Snapshot) (*Filter, *checkpoint.Refusal, error) {
 	if s.Undeletes() {
-		return resolveUndelete(s.Undelete, snapshot, prefix)
+		return resolveUndelete(s.Undelete, snapshot, f.prefix)
 	}
 
-	f := &Filter{
-		prefix:           prefix,
-		namespaces:       s.OnlyNamespaces,
-		addOnly:          s.AddOnly,
-		whole:            !s.Partial(),
-		neededNamespaces: map[string]bool{},
-	}
+	f.namespaces = s.OnlyNamespaces
+	f.addOnly = s.AddOnly
+	f.whole = !s.Partial()
+	f.neededNamespaces = map[string]bool{}
 	for _, name := range f.namespaces {
 		refusal, err := f.checkNamespaceInSnapshot(snapshot, name)
 		if err != nil {
@@ -202,7 +209,7 @@ func (f *Filter) checkResource(resource string, usage resourceUsage) *checkpoint
 			"Restore them separately, without spec.options.onlyNamespaces, or set spec.options.addOnly", name)
 	}
 
-	if !usage.inSelectedNamespace {
+	if !usage.inSelectedNamespace && !f.acceptsEmptyTypes {
 		selected := checkpoint.Selection{OnlyNamespaces: f.namespaces, OnlyResources: []string{name}}
 		description := selected.Objects() // For example "secrets in namespace shop".
 		return refuseNotFound(resourceOption+"the snapshot has no %s. "+

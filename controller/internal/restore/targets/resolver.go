@@ -16,6 +16,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
@@ -229,6 +230,12 @@ func (r Resolver) withAlternative(ctx context.Context, refusal error) error {
 		return err
 	}
 
+	if safety := r.safetySnapshotBeforeTarget(backups); safety != nil {
+		return fault.Terminalf(reason, "%w. To undo the restore that followed this revision, restore the safety snapshot "+
+			"from %s, Backup %q, with the same options but without a target", refusal,
+			text.ExactTime(safety.Spec.TakenAt.Time), safety.Name)
+	}
+
 	// ChooseBase normally prefers an earlier good base to a newer base with a flaw. If the log is damaged, the earlier
 	// base would need the damaged part too, so the newer base may be the only alternative.
 	rules := r.baseRules()
@@ -244,6 +251,29 @@ func (r Resolver) withAlternative(ctx context.Context, refusal error) error {
 		return refusal
 	}
 	return fault.Terminalf(reason, "%w. Backup %q reaches the target, so restore that one", refusal, base.Backup)
+}
+
+// maxSafetyLead is how long before its first write a live restore may have taken its safety snapshot. An older one is
+// of another restore.
+const maxSafetyLead = 15 * time.Minute
+
+// safetySnapshotBeforeTarget returns the safety snapshot of the live restore that the target would undo, or nil.
+func (r Resolver) safetySnapshotBeforeTarget(backups []backupsv1alpha1.Backup) *backupsv1alpha1.Backup {
+	write, found := r.Lock.WriteAfter(r.Target.Revision)
+	if !found {
+		return nil
+	}
+	var newest *backupsv1alpha1.Backup
+	since := write.From.Add(-maxSafetyLead)
+	for i := range backups {
+		backup := &backups[i]
+		takenAt := backup.Spec.TakenAt.Time
+		inPeriod := takenAt.After(since) && !takenAt.After(write.From.Time)
+		if inPeriod && backupstrategy.KindOf(backup).IsSafety() && deletionmark.IsUsable(backup) {
+			newest, since = backup, takenAt
+		}
+	}
+	return newest
 }
 
 // avoidsRefusal reports whether a restore from another base would succeed where this restore was refused. It is not

@@ -52,7 +52,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		findings.Scope = &preview.Scope
 		findings.Remainder = preview.Remainder
 		// If the review fails, the step returns that error, and the findings are not saved.
-		reviewErr := reviewer.Review(ctx, preview.Facts, findings)
+		reviewErr := reviewer.Review(ctx, preview.Facts, preview.Networks, findings)
 		refuseDeletedPredecessor(ctx, reviewer, findings)
 		findings.Warn(preview.Warnings...)
 		reviewErr = cmp.Or(reviewErr, warnOfMissingDisks(ctx, reviewer, preview.Claims, findings))

@@ -30,14 +30,17 @@ func writtenOutcome(cp *checkpoint.Checkpoint) state.Outcome {
 		return partWrittenOutcome(cp, note)
 	}
 
-	exception := ""
+	subject, exception := cp.Subject(), ""
+	if cp.ControlPlane != "" && cp.Findings.HasWarning(checkpoint.CodePartOnly) {
+		subject = "the part of " + subject + " that this etcd holds"
+	}
 	if cp.ReturnsApplication() {
 		exception = ", without its old Nodes"
 	} else if cp.ControlPlane != "" || cp.AllControlPlanes() {
 		exception = ", except for existing Nodes"
 	}
 	return succeededOutcome(fmt.Sprintf("%s is as %s%s: what differed was written back in %dms%s",
-		cp.Subject(), restoredState(cp), exception, cp.Written.Milliseconds, note))
+		subject, restoredState(cp), exception, cp.Written.Milliseconds, note))
 }
 
 // partWrittenOutcome describes a finished partial restore. The note is appended to the message.
@@ -90,7 +93,7 @@ func succeededOutcome(message string) state.Outcome {
 
 // whyUnfinished says why the write cannot finish.
 func whyUnfinished(s state.Observed) string {
-	if !s.Bootstrapped() {
+	if clusterIsGone(s) {
 		return "the EtcdCluster was deleted while it was written to"
 	}
 	if conflict := s.Marks.Conflict(); conflict != "" {

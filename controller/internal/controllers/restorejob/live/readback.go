@@ -76,7 +76,7 @@ func readBack(ctx context.Context, rc *steps.Context) error {
 	planned := rc.Checkpoint.PlannedWrites
 	allUnread := &checkpoint.ReadBack{Unread: planned.Count()}
 	// If the cluster was deleted meanwhile, there is nothing to read from.
-	if !rc.State.Bootstrapped() {
+	if clusterIsGone(rc.State) {
 		rc.Checkpoint.ReadBack = allUnread
 		return rc.SaveCheckpoint(ctx)
 	}

@@ -35,7 +35,7 @@ func resolveScope(
 	options *checkpoint.Options, stores []string, controlPlanes []kamajiv1alpha1.TenantControlPlane,
 ) *observed.Problem {
 	var available []string
-	matchingPrefixByName := map[string]string{}
+	matching := map[string]*kamajiv1alpha1.TenantControlPlane{}
 	var overlap *observed.Problem
 	for i := range controlPlanes {
 		controlPlane := &controlPlanes[i]
@@ -48,7 +48,7 @@ func resolveScope(
 
 		switch {
 		case restorable && askedFor(controlPlane, options):
-			matchingPrefixByName[name] = prefix
+			matching[name] = controlPlane
 		case options.Prefix != "" && prefixesOverlap(options.Prefix, prefix):
 			overlap = invalidOptions("spec.options.prefix is %s, and TenantControlPlane %s has its keys below %s: "+
 				"restoring only some of them would be inconsistent. Give controlPlane: %s instead",
@@ -56,11 +56,12 @@ func resolveScope(
 		}
 	}
 
-	matches := slices.Sorted(maps.Keys(matchingPrefixByName))
+	matches := slices.Sorted(maps.Keys(matching))
 	switch {
 	case len(matches) == 1:
 		options.ControlPlane = matches[0]
-		options.Prefix = matchingPrefixByName[matches[0]]
+		options.Prefix = kamaji.SchemaOf(matching[matches[0]]).Prefix()
+		options.OnlyOverrides = kamaji.KeepsOnlyOverridesIn(matching[matches[0]], stores)
 		return nil
 	case len(matches) > 1:
 		return invalidOptions(
@@ -84,10 +85,11 @@ func invalidOptions(format string, args ...any) *observed.Problem {
 
 func prefixesOverlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 
-// hasKeysIn reports whether Kamaji has set up a control plane's storage in one of the DataStores.
+// hasKeysIn reports whether Kamaji has set up a control plane's storage, or a part of it, in one of the DataStores.
 func hasKeysIn(controlPlane *kamajiv1alpha1.TenantControlPlane, stores []string) bool {
 	storage := controlPlane.Status.Storage
-	return storage.Setup.Schema != "" && slices.Contains(stores, storage.DataStoreName)
+	overridesHere, _ := kamaji.OverridesIn(controlPlane, stores)
+	return storage.Setup.Schema != "" && (slices.Contains(stores, storage.DataStoreName) || len(overridesHere) > 0)
 }
 
 // askedFor reports whether the options name a control plane, with or without its namespace, or give its exact prefix.

@@ -113,14 +113,17 @@ var WriteRules = []steps.Rule{
 	},
 }
 
-// writeCannotFinish reports whether the write has begun, but the deadline has passed, the cluster is gone, or
-// Cozystack may have written the same keys.
+// writeCannotFinish reports whether the write has begun, but the deadline has passed, the cluster is gone or was
+// replaced, or Cozystack may have written the same keys.
 func writeCannotFinish(s state.Observed) bool {
 	if !state.Writing(s) {
 		return false
 	}
-	return s.Expired() || !s.Bootstrapped() || s.Marks.Conflict() != ""
+	return s.Expired() || clusterIsGone(s) || s.Marks.Conflict() != ""
 }
+
+// clusterIsGone also holds if another cluster has the name now. The checks and the safety snapshot were not of that one.
+func clusterIsGone(s state.Observed) bool { return !s.Bootstrapped() || s.Cluster.UID != s.OldUID() }
 
 func needsRecheck(s state.Observed) bool {
 	return !s.Checkpoint.HasIntent(checkpoint.StepWrite) && !s.Live.Rechecked
@@ -171,6 +174,7 @@ func syncKeys(ctx context.Context, rc *steps.Context) error {
 // syncRequest describes what this restore writes into the running etcd.
 func syncRequest(rc *steps.Context) keysync.Request {
 	cp := rc.Checkpoint
+	_, precedesRestore := rc.Lock.WriteAfter(cp.RecoveryRevision)
 	request := keysync.Request{
 		Restore:             rc.Restore(),
 		Members:             rc.Members(),
@@ -184,6 +188,8 @@ func syncRequest(rc *steps.Context) keysync.Request {
 		QuotaBytes:          rc.State.Cluster.QuotaBytes,
 		KeepRunning:         cp.KeepRunning,
 		Resumed:             cp.HasIntent(checkpoint.StepWrite),
+		OnlyOverrides:       cp.OnlyOverrides,
+		Undoes:              cp.Origin.SafetySnapshot || precedesRestore,
 	}
 	if findings := cp.Findings; findings != nil {
 		// The verification has already decided on the exceptions.
@@ -208,6 +214,10 @@ func beginWrite(ctx context.Context, rc *steps.Context) error {
 	progress := rc.KeySync.Progress(rc.Job.UID)
 	if !progress.Rechecked {
 		return fault.Conflictf(backupsv1alpha1.ReasonPreparing, "the background work has ended since it was observed")
+	}
+
+	if err := rc.ConfirmSafetyBackup(ctx); err != nil {
+		return err
 	}
 
 	rc.Checkpoint.PlannedWrites = progress.PlannedWrites

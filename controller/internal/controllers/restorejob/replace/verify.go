@@ -56,6 +56,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		var objectReview checkpoint.Review
 		var deletedNames, machineNodes, notWhole []string
 		whole := wholeRoots{}
+		var networks keysync.Networks
 		vacant := newVacantRoots(reviewer.Checkpoint.Origin)
 		review := func(facts database.Facts, snapshot verifier.Keys, addLiveKey func([]byte)) {
 			pass := &keysync.ReplacePass{Count: func(key []byte) {
@@ -66,6 +67,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 			}}
 			objectReview = reviewObjects(ctx, reviewer, pass, snapshot, facts.Kubernetes, listing.Live.Member)
 			deletedNames, machineNodes = pass.DeletedNames(), pass.MachineNodes
+			networks = keysync.NetworksOfRoots(ctx, snapshot, facts.Kubernetes)
 			listing.countRest(ctx, pass)
 			notWhole = whole.notWholeIn(ctx, snapshot, facts)
 		}
@@ -94,7 +96,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 			findings.LiveAuth = liveAuth(ctx, rc, cluster)
 		}
 		reviewer.Checkpoint.Verified = &verified
-		if err := reviewer.Review(ctx, facts, findings); err != nil {
+		if err := reviewer.Review(ctx, facts, networks, findings); err != nil {
 			return nil, err
 		}
 		findings.Refusal = cmp.Or(findings.Refusal, objectReview.Refusal)

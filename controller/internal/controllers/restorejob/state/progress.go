@@ -30,8 +30,10 @@ func Terminal(s Observed) bool {
 	if s.Job.EndReason == outcome.Reason {
 		return true
 	}
-	// A successful outcome is still reported as a failure if an API server does not become ready afterwards.
-	return outcome.Succeeded && s.Job.EndReason == backupsv1alpha1.ReasonControlPlaneNotReady
+	// A successful outcome is still reported as a failure if the data are not served afterwards.
+	unserved := s.Job.EndReason == backupsv1alpha1.ReasonControlPlaneNotReady ||
+		s.Job.EndReason == backupsv1alpha1.ReasonTargetLost
+	return outcome.Succeeded && unserved
 }
 
 // Decided reports whether the checkpoint records the outcome, which is how the restore ends. The job may still have

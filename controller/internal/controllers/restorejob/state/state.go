@@ -72,6 +72,25 @@ type Observed struct {
 	Reported   bool
 	APIServers APIServers
 	Live       Live
+	Undo       Undo
+	Target     Target
+}
+
+// Undo is the state of the change log from which a live restore is undone.
+type Undo struct {
+	// AwaitsLog reports that the log has yet to store the revision before the first write, and still has time for that.
+	AwaitsLog bool
+	// FlushRequested reports that the log's writer was asked to store that revision now.
+	FlushRequested bool
+}
+
+// Target says what has become of the etcd and the control planes that got the data. It is read only just before a job
+// reports its success.
+type Target struct {
+	// Lost says why nothing serves the restored data. It is empty if they are in use.
+	Lost string
+	// Note is a sentence about the control planes that a restore of a whole etcd no longer reaches, or is empty.
+	Note string
 }
 
 // Job is the state of the RestoreJob itself.

@@ -47,7 +47,7 @@ type Context struct {
 	// APIServers is the checkpoint's list of Pods, updated with their current state.
 	APIServers *kamaji.Restart
 	Lock       *lock.Lock
-	// ChangeLog is read only until the recovery target is resolved.
+	// ChangeLog is read only until the recovery target is resolved, and while the undo waits for a flush.
 	ChangeLog changelogstate.State
 	Safety    safetyObjects
 	Volumes   []corev1.PersistentVolume

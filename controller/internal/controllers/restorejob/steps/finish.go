@@ -41,6 +41,7 @@ var KeepCheckpointRules = []Rule{
 
 // ResultRules write the outcome to the status.
 var ResultRules = []Rule{
+	{Name: "TargetLost", When: func(s state.Observed) bool { return s.Target.Lost != "" }, Then: decideTargetLost},
 	{
 		Name: "ControlPlaneNotReady",
 		When: func(s state.Observed) bool { return s.Checkpoint.Outcome.Succeeded && len(unreadyControlPlanes(s)) > 0 },
@@ -74,7 +75,7 @@ func resultOf(s state.Observed) []checkpoint.Note {
 	if outcome.KeepSecret != "" {
 		result = append(result, checkpoint.Note{Code: checkpoint.CodeKeepSecret, Text: outcome.KeepSecret})
 	}
-	if target := DescribeTarget(s.Checkpoint.Source.Log); target != "" {
+	if target := DescribeTarget(s.Checkpoint); target != "" {
 		result = append(result, checkpoint.Note{Code: checkpoint.CodeRecoveryTarget, Text: "Recovery target: " + target})
 	}
 	if sentence := safetySentence(s); sentence != "" {
@@ -200,6 +201,9 @@ func failureNote(s state.Observed) string {
 // is left behind: a suspended HelmRelease, an unfinished uninstall, the old volumes or the fence.
 func aftermathNote(s state.Observed) string {
 	note := controlPlanesNote(s)
+	if s.Target.Note != "" {
+		note += ". " + s.Target.Note
+	}
 	if staysSuspendedDespiteOutcome(s) {
 		note += SuspendedNote(s) + ": create a new RestoreJob"
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
@@ -84,12 +83,20 @@ func targetOf(options checkpoint.Options) (changelog.Target, error) {
 	return changelog.ParseTarget(options.RecoveryTime, noRevision)
 }
 
-// DescribeTarget returns the time and revision of a resolved target, or "" for nil.
-func DescribeTarget(point *location.LogPoint) string {
+// DescribeTarget returns the time and revision of the recovery target, or "" unless it is resolved.
+func DescribeTarget(cp *checkpoint.Checkpoint) string {
+	point := cp.Source.Log
 	if point == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s, revision %d", text.ExactTime(point.Time), point.Revision)
+	description := fmt.Sprintf("%s, revision %d", text.ExactTime(point.Time), point.Revision)
+
+	// The log has no time for a revision that it does not record, such as the renewal of a Lease.
+	hasEarlierTime := cp.RecoveryRevision > 0 && point.Recorded > 0 && point.Recorded < point.Revision
+	if hasEarlierTime {
+		description += fmt.Sprintf(" (the time is that of revision %d, which has the same objects)", point.Recorded)
+	}
+	return description
 }
 
 // resolveTarget starts to resolve the recovery target in the background, or saves the result. An undelete without a

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -26,6 +28,12 @@ const (
 		"To undo it, delete the objects that it created"
 	adviceNewPrefix = "No command undoes this restore, because its prefix had no keys before. " +
 		"To undo it, delete the keys below that prefix"
+	adviceNewControlPlane = "There is no undo, because the control plane had no complete state before this restore"
+	adviceAddedObjects    = "No command undoes this restore, because it has added objects both in and outside of namespaces. " +
+		"To undo it, delete the objects that it created"
+	adviceSafetyDeleted = "There is no undo, because the Backup of the safety snapshot was deleted"
+	adviceLogBehind     = "There is no undo yet, because this restore has no safety snapshot, and the change log lacks the " +
+		"previous state. Once the log is current again, repeat this restore with the target revision %d"
 	adviceHalfRestored   = "There is no undo, because the state before this restore was half restored"
 	adviceNoControlPlane = "There is no undo, because this restore has changed no existing control plane"
 	adviceNoSafety       = "There is no undo, because this restore has no safety snapshot"
@@ -41,6 +49,10 @@ func (rc *Context) findUndo(ctx context.Context) *report.Undo {
 		return &report.Undo{Advice: adviceUndelete}
 	case createdItsSelection(cp):
 		return &report.Undo{Advice: adviceNewSelection}
+	case addedAcrossScopes(cp):
+		return &report.Undo{Advice: adviceAddedObjects}
+	case createdItsPrefix(cp) && cp.ControlPlane != "":
+		return &report.Undo{Advice: adviceNewControlPlane}
 	case createdItsPrefix(cp):
 		return &report.Undo{Advice: adviceNewPrefix}
 	}
@@ -63,16 +75,20 @@ func (rc *Context) findUndo(ctx context.Context) *report.Undo {
 		return &report.Undo{Advice: adviceHalfRestored}
 	}
 
-	base, err := rc.baseOfUndoRevision(ctx)
+	// After an error, the job must end all the same, and the safety Backup undoes it too.
+	base, stored, err := rc.baseOfUndoRevision(ctx)
 	if err != nil {
-		// The job must end all the same, and the safety Backup undoes it too.
 		log.FromContext(ctx).Error(err, "the result will name no revision that undoes the restore")
 	}
 	switch {
-	case base != "":
+	case base != "" && stored:
 		undo.Backup, undo.Revision = base, cp.UndoRevision
+	case base != "" && !cp.Safety.Wanted():
+		return &report.Undo{Advice: fmt.Sprintf(adviceLogBehind, cp.UndoRevision)}
 	case !cp.Safety.Wanted():
 		return &report.Undo{Advice: adviceNoSafety}
+	case rc.safetyBackupIsGone(ctx):
+		return &report.Undo{Advice: adviceSafetyDeleted}
 	default:
 		undo.Backup = rc.State.Safety.Backup
 	}
@@ -128,8 +144,21 @@ func createdItsSelection(cp *checkpoint.Checkpoint) bool {
 	return len(cp.OnlyNamespaces) > 0 && slices.ContainsFunc(cp.Findings.Scope.Groups, createsNamespace)
 }
 
-// createdItsPrefix reports whether the previous state had no key below the restored prefix. A restore of that state
-// would be refused.
+// addedAcrossScopes reports whether the restore has added selected cluster-scoped objects together with those of some
+// namespaces. Only addOnly accepts such a selection, and an undo has to delete.
+func addedAcrossScopes(cp *checkpoint.Checkpoint) bool {
+	selectsBoth := len(cp.OnlyNamespaces) > 0 && len(cp.OnlyResources) > 0
+	if !cp.AddOnly || !selectsBoth || cp.Findings == nil || cp.Findings.Scope == nil {
+		return false
+	}
+	return slices.ContainsFunc(cp.Findings.Scope.Groups, func(g checkpoint.Group) bool {
+		followsNamespaces := g.Resource == kube.Volumes || g.Resource == kube.IPAddresses
+		return g.Namespace == "" && g.Created > 0 && !followsNamespaces
+	})
+}
+
+// createdItsPrefix reports whether the previous state had no key below the restored prefix, or no whole control plane.
+// A restore of that state would be refused.
 func createdItsPrefix(cp *checkpoint.Checkpoint) bool {
 	wasEmpty := cp.Findings != nil && cp.Findings.Scope != nil && cp.Findings.Scope.WasEmpty
 	return wasEmpty && !cp.Partial()
@@ -137,31 +166,33 @@ func createdItsPrefix(cp *checkpoint.Checkpoint) bool {
 
 // baseOfUndoRevision returns the Backup from which the change log reaches the revision before a live restore's first
 // write. It returns "" if no restore of that revision would be accepted, as while the log waits for its first base.
-func (rc *Context) baseOfUndoRevision(ctx context.Context) (string, error) {
+// stored reports whether the log has that revision yet.
+func (rc *Context) baseOfUndoRevision(ctx context.Context) (_ string, stored bool, _ error) {
 	cp := rc.Checkpoint
 	if cp.UndoRevision == 0 {
-		return "", nil
+		return "", false, nil
 	}
 	logs, _, err := changelogstate.Get(ctx, rc.Uncached, rc.Checkpoints.Namespace, rc.Job.Namespace, cp.Application)
 	if err != nil || logs.Logs.Open == nil {
-		return "", err
+		return "", false, err
 	}
 	backups := &backupsv1alpha1.BackupList{}
 	if err := rc.Uncached.List(ctx, backups, client.InNamespace(rc.Job.Namespace)); err != nil {
-		return "", fmt.Errorf("list Backups: %w", err)
+		return "", false, fmt.Errorf("list Backups: %w", err)
 	}
 
 	var bases []changelogstate.Snapshot
 	for i := range backups.Items {
 		base, usable := changelogstate.SnapshotOf(&backups.Items[i])
-		ofCurrentWindow := base.LogID == logs.Logs.Open.Head.LogID && base.Cause == "" && !base.Untrusted
-		if usable && ofCurrentWindow && rc.leadsToCompleteState(&backups.Items[i]) {
+		ofCurrentWindow := base.LogID == logs.Logs.Open.Head.LogID && base.Cause == ""
+		readable := !base.Untrusted && !logs.FailedAudit(base.LogID, base.Revision, cp.UndoRevision)
+		if usable && ofCurrentWindow && readable && rc.leadsToCompleteState(&backups.Items[i]) {
 			bases = append(bases, base)
 		}
 	}
 	// The only error is that no base reaches the revision, and the result is then empty.
 	base, _ := changelogstate.ChooseBase(bases, changelog.Target{Revision: cp.UndoRevision}, changelogstate.Rules{})
-	return base.Backup, nil
+	return base.Backup, logs.Logs.Open.Head.Revision >= cp.UndoRevision, nil
 }
 
 // leadsToCompleteState reports whether a base records each restored control plane, and not a predecessor of it, and
@@ -202,4 +233,22 @@ func (rc *Context) safetyIsHalfRestored(ctx context.Context) bool {
 		_, isRestored := restored[name]
 		return isRestored
 	})
+}
+
+// safetyBackupIsGone reports whether the Backup of the safety snapshot is known to be deleted. One that is only marked
+// for deletion can still be pinned, as the refusal of its restore says.
+func (rc *Context) safetyBackupIsGone(ctx context.Context) bool {
+	safety := &backupsv1alpha1.Backup{}
+	err := rc.Uncached.Get(ctx, rc.Key(rc.State.Safety.Backup), safety)
+	return apierrors.IsNotFound(err) || !safety.DeletionTimestamp.IsZero()
+}
+
+// ConfirmSafetyBackup returns a terminal error if the restore counts on a safety snapshot whose Backup was deleted.
+func (rc *Context) ConfirmSafetyBackup(ctx context.Context) error {
+	if !rc.Checkpoint.Safety.Wanted() || !rc.safetyBackupIsGone(ctx) {
+		return nil
+	}
+	return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed,
+		"Backup %q of the safety snapshot was deleted, so the restore could not be undone. Create another RestoreJob",
+		rc.State.Safety.Backup)
 }

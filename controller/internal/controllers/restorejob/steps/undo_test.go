@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
@@ -46,6 +47,11 @@ func TestTheUndoHasTheScopeOfItsRestore(t *testing.T) {
 			changes: checkpoint.Scope{Groups: []checkpoint.Group{{Resource: "namespaces", Created: 1}}},
 			want:    "done. " + adviceNewSelection,
 		},
+		"added objects in and outside of a namespace": {
+			options: prod(checkpoint.Selection{OnlyNamespaces: []string{"shop"}, OnlyResources: []string{"cm", "clusterroles"}, AddOnly: true}),
+			changes: checkpoint.Scope{Groups: []checkpoint.Group{{Resource: "clusterroles", Created: 1}}},
+			want:    "done. " + adviceAddedObjects,
+		},
 		"a prefix that had no keys": {
 			options: checkpoint.Options{Prefix: "/app/"},
 			changes: checkpoint.Scope{Created: 1, WasEmpty: true},
@@ -60,10 +66,10 @@ func TestTheUndoHasTheScopeOfItsRestore(t *testing.T) {
 	} {
 		rc := &Context{
 			Tools:      &Tools{},
-			Job:        &backupsv1alpha1.RestoreJob{},
+			Job:        &backupsv1alpha1.RestoreJob{Namespace: "a"},
 			Checkpoint: &checkpoint.Checkpoint{Options: c.options, Findings: &checkpoint.Findings{Scope: &c.changes}},
 		}
-		rc.Uncached.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
+		rc.Uncached.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(builder.Backup("a", "safety").Build()).Build()
 		if !c.options.SkipSafetySnapshot {
 			rc.Checkpoint.Safety = &checkpoint.SafetySnapshot{}
 			rc.State.Safety.Backup = "safety"
@@ -106,6 +112,7 @@ func TestNoUndoLeadsBackIntoCozystacksUnfinishedRestore(t *testing.T) {
 		require.NoError(t, err)
 		open := &changelogstate.Log{}
 		open.Head.LogID = inLog.LogID
+		open.Head.Revision = rc.Checkpoint.UndoRevision
 		_, err = changelogstate.SetLogs(t.Context(), c, rc.Uncached, logs, changelogstate.Logs{Open: open})
 		require.NoError(t, err)
 
@@ -115,4 +122,12 @@ func TestNoUndoLeadsBackIntoCozystacksUnfinishedRestore(t *testing.T) {
 			require.Equal(t, base.Name, undo.Backup)
 		}
 	}
+}
+
+func TestATargetSaysIfItsTimeIsThatOfAnEarlierRevision(t *testing.T) {
+	cp := &checkpoint.Checkpoint{}
+	cp.Source.Log = &location.LogPoint{Revision: 456, Recorded: 444, Time: time.Unix(0, 0)}
+	require.NotContains(t, DescribeTarget(cp), "444", "the end of a log has a time of its own")
+	cp.RecoveryRevision = 456
+	require.Contains(t, DescribeTarget(cp), "revision 456 (the time is that of revision 444")
 }

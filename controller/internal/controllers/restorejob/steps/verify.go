@@ -99,9 +99,11 @@ func (r Reviewer) Exceptions(ctx context.Context, facts database.Facts) (keysync
 	return keysync.Exceptions{Skipped: survey.Skipped(), Recreated: survey.Recreated()}, nil
 }
 
-// Review checks the control planes and their encryption keys against the snapshot, and adds its warnings and any
-// refusal to the findings.
-func (r Reviewer) Review(ctx context.Context, facts database.Facts, found *checkpoint.Findings) error {
+// Review checks the control planes, their networks and their encryption keys against the snapshot, and adds its warnings
+// and any refusal to the findings.
+func (r Reviewer) Review(
+	ctx context.Context, facts database.Facts, networks keysync.Networks, found *checkpoint.Findings,
+) error {
 	survey, err := impact.ReadSurvey(ctx, r.Finder(), r.job, &r.Checkpoint, found)
 	if err != nil {
 		// Only this review finds the deleted control planes. The authentication setting is known only with a quorum.
@@ -115,14 +117,32 @@ func (r Reviewer) Review(ctx context.Context, facts database.Facts, found *check
 	}
 	found.DeletedUIDs = r.deletedAmong(ctx, survey.LackingEvidence())
 	found.Review = survey.Review(facts)
+	survey.RecordUsers(&found.Review)
 
 	// With the option unwritten, the snapshot has the same data as the running etcd. So the API servers need no new
 	// encryption keys.
 	if r.Checkpoint.RequireUnmodified {
 		return nil
 	}
+	if err := r.checkNetworks(ctx, survey, networks, &found.Review); err != nil {
+		return err
+	}
+	survey.WarnAboutParts(&found.Review)
 	encryption := r.checkEncryption(ctx, survey, facts, found.LiveMember)
 	encryption.AddTo(&found.Review, r.Checkpoint.AllowUnknownEncryptionKeys)
+	return nil
+}
+
+// checkNetworks compares the network settings that the snapshot shows with those of the control planes that get its data.
+func (r Reviewer) checkNetworks(
+	ctx context.Context, survey impact.Survey, inSnapshot keysync.Networks, review *checkpoint.Review,
+) error {
+	err := survey.ReviewNetworks(ctx, r.Uncached, inSnapshot, review)
+	if err == nil || r.Checkpoint.Live() {
+		return err
+	}
+	// A fault in Kamaji must not block the recovery of a broken etcd.
+	review.Warn("the networks of the control planes were not checked: " + status.Brief(err.Error()))
 	return nil
 }
 
@@ -175,9 +195,8 @@ func (rc *Context) effectiveRefusal(ctx context.Context, refusal *observed.Probl
 
 // controlPlanesChanged reports whether the findings of the review no longer fit the current control planes.
 func controlPlanesChanged(found *checkpoint.Findings, current impact.Survey) bool {
-	currentUID := current.NamedUID() // This is the control plane in spec.options.controlPlane, if any.
-	bothUIDsKnown := currentUID != "" && found.ControlPlaneUID != ""
-	if bothUIDsKnown && currentUID != found.ControlPlaneUID {
+	// This UID is that of the control plane in spec.options.controlPlane, if any.
+	if found.ControlPlaneUID != "" && !current.KeepsNamed(found.ControlPlaneUID) {
 		return true
 	}
 

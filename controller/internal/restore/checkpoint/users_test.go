@@ -1,0 +1,17 @@
+package checkpoint
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAStoredCheckpointNamesItsControlPlanesAndTheirParts(t *testing.T) {
+	const stored = `{"onlyOverrides":true,"findings":{"users":{"a/prod":"1"},"reviewWarnings":[{"code":"PartOnly","text":"a part"}]}}`
+	var cp Checkpoint
+	require.NoError(t, json.Unmarshal([]byte(stored), &cp))
+	require.True(t, cp.OnlyOverrides)
+	require.Equal(t, map[string]string{"a/prod": "1"}, cp.Findings.Users)
+	require.True(t, cp.Findings.HasWarning(CodePartOnly))
+}

@@ -1,0 +1,138 @@
+package impact
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+// This file checks that the data fit the control planes that will serve them.
+
+// ReviewNetworks refuses data that were written with network settings which their control plane no longer has.
+// inSnapshot has those settings by prefix.
+func (s Survey) ReviewNetworks(
+	ctx context.Context, reader client.Reader, inSnapshot map[string]kamaji.Network, review *checkpoint.Review,
+) error {
+	if s.cp.Undeletes() {
+		return nil // It gives a Service a new address if needed.
+	}
+
+	var accepted report.Names
+	for _, plane := range s.controlPlanes {
+		written, known := inSnapshot[plane.root.Prefix()]
+		if !known || !s.isRestoredUser(plane) {
+			continue
+		}
+		now, err := kamaji.NetworkOf(ctx, reader, plane.current)
+		if err != nil {
+			return err
+		}
+		conflicts := strings.Join(now.Conflicts(written), "; ")
+		switch {
+		case conflicts == "":
+		case s.acceptsOtherNetwork(plane):
+			accepted.Add(plane.name() + " (" + conflicts + ")")
+		case review.Refusal == nil:
+			review.Refusal = s.refuseNetwork(plane, conflicts)
+		}
+	}
+	warnAbout(review, accepted, "the restored objects may not fit the network of %s")
+	return nil
+}
+
+// acceptsOtherNetwork reports whether a conflict is only a warning. A control plane can edit the ConfigMap that shows
+// its settings, so the user can always get its own data back, and it cannot block the restore of its neighbors.
+func (s Survey) acceptsOtherNetwork(plane controlPlane) bool {
+	if s.cp.Partial() || s.cp.Origin.SafetySnapshot {
+		return true
+	}
+	if s.getsDataOfAnother(plane) {
+		return false
+	}
+	// The job of a quorum recovery, or of the command recover, takes no options from the user.
+	takesOptions := s.cp.Live() || s.cp.Guards.Neighbors
+	return !takesOptions || s.isExplicitlyIncluded(plane)
+}
+
+func (s Survey) getsDataOfAnother(plane controlPlane) bool {
+	return plane.state == stateRecreated || s.cp.FromPrefix != ""
+}
+
+func (s Survey) refuseNetwork(plane controlPlane, conflicts string) *checkpoint.Refusal {
+	remedy := "Set that back, or restore only selected objects. To restore anyway, list it in spec.options.includeControlPlanes"
+	if s.getsDataOfAnother(plane) {
+		remedy = "Create the control plane again with what the data need, or restore only selected objects"
+	}
+	return refuse(backupsv1alpha1.ReasonNetworkMismatch,
+		"the Services, Nodes or DNS names in the snapshot would not work in %s: %s. %s", plane.name(), conflicts, remedy)
+}
+
+// WarnAboutParts names the restored control planes that keep a part of their data in another etcd.
+func (s Survey) WarnAboutParts(review *checkpoint.Review) {
+	var names report.Names
+	for _, plane := range s.controlPlanes {
+		if !s.isRestoredUser(plane) {
+			continue
+		}
+		if missing := s.partElsewhere(plane.current); missing != "" {
+			names.Add(plane.name() + " keeps " + missing)
+		}
+	}
+	if names.Count > 0 {
+		review.Warnings = append(review.Warnings, checkpoint.Note{
+			Code: checkpoint.CodePartOnly,
+			Text: fmt.Sprintf("only a part is restored, because of spec.dataStoreOverrides: %s. "+
+				"Restore the same time on the etcd of each such DataStore too", names.Join(maxMessageNames)),
+		})
+	}
+}
+
+// partElsewhere says what a control plane keeps in other etcds, or returns "".
+func (s Survey) partElsewhere(p *kamajiv1alpha1.TenantControlPlane) string {
+	here, elsewhere := kamaji.OverridesIn(p, s.dataStores)
+	var parts []string
+	for _, override := range elsewhere {
+		parts = append(parts, fmt.Sprintf("%.100s in DataStore %.253q", text.Escape(override.Resource), override.DataStore))
+	}
+	if kamaji.KeepsOnlyOverridesIn(p, s.dataStores) {
+		if len(here) == 0 {
+			return "" // Only its Events are here.
+		}
+		parts = append(parts, fmt.Sprintf("most objects in DataStore %q", kamaji.DesiredDataStore(p)))
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return text.Some(parts, maxMessageNames)
+}
+
+// RecordUsers saves the UIDs of the control planes that a restore of a whole etcd gives data, for its last check.
+func (s Survey) RecordUsers(review *checkpoint.Review) {
+	if s.namesOneTarget() {
+		return
+	}
+	for _, plane := range s.controlPlanes {
+		if !s.isRestoredUser(plane) {
+			continue
+		}
+		if review.Users == nil {
+			review.Users = map[string]string{}
+		}
+		review.Users[plane.name()] = string(plane.current.UID)
+	}
+}
+
+// KeepsNamed reports whether the control plane that the options name has this UID, and is not being deleted.
+func (s Survey) KeepsNamed(uid string) bool {
+	plane, found := s.namedControlPlane()
+	return found && string(plane.current.UID) == uid && plane.current.DeletionTimestamp.IsZero()
+}
