@@ -34,6 +34,7 @@ annotations:
 - defragment-full
 - delete-cluster
 - deleted-at
+- deleted-control-planes
 - deletion-policy
 - descendants.enabled
 - descendants.interval
