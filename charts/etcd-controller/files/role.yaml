@@ -207,6 +207,13 @@ rules:
   verbs:
   - patch
 - apiGroups:
+  - batch
+  resources:
+  - jobs
+  verbs:
+  - delete
+  - list
+- apiGroups:
   - cert-manager.io
   resourceNames:
   - etcd-server

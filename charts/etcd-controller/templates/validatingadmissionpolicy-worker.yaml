@@ -28,6 +28,9 @@ spec:
   matchConditions:
     - name: by-the-controller
       expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ $name }}'
+    # The policy on writes confines the deletions in other namespaces.
+    - name: not-a-deletion-elsewhere
+      expression: request.operation == 'CREATE' || request.namespace == '{{ .Release.Namespace }}'
   variables:
     - {name: deletes, expression: request.operation == 'DELETE'}
     - {name: image, expression: {{ $image | toJson | toJson }}}

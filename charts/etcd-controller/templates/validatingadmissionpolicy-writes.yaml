@@ -25,6 +25,7 @@ spec:
       - {apiGroups: [""], apiVersions: ["*"], resources: [namespaces, persistentvolumes, persistentvolumeclaims, pods], operations: [UPDATE]}
       - {apiGroups: [apps.cozystack.io], apiVersions: ["*"], resources: [kuberneteses], operations: [UPDATE]}
       - {apiGroups: [backups.cozystack.io], apiVersions: ["*"], resources: [backups, plans], operations: [CREATE, UPDATE, DELETE]}
+      - {apiGroups: [batch], apiVersions: ["*"], resources: [jobs], operations: [DELETE]}
       - {apiGroups: [cert-manager.io], apiVersions: ["*"], resources: [certificates], operations: [UPDATE]}
       - {apiGroups: [controlplane.cluster.x-k8s.io], apiVersions: ["*"], resources: [kamajicontrolplanes], operations: [UPDATE]}
       - {apiGroups: [coordination.k8s.io], apiVersions: ["*"], resources: [leases], operations: [CREATE, UPDATE, DELETE]}
@@ -112,6 +113,13 @@ spec:
       expression: variables.resource == 'configmaps' && variables.name.startsWith('change-log-')
     - name: isRebuilding
       expression: "'cozy-etcd.io/rebuilding' in variables.subject.metadata.?annotations.orValue({})"
+    - name: isWorkerJob
+      expression: variables.inOwnNamespace && 'cozy-etcd.io/worker' in variables.labels
+    # A rebuild deletes the Job that writes a pool's TalosConfigTemplate, so that Helm runs it again.
+    - name: isTalosJob
+      expression: >-
+        variables.name.startsWith('kubernetes-nodes-')
+        && 'cozystack.io/talos-reconcile' in oldObject.spec.template.?metadata.?labels.orValue({})
     - name: target
       expression: >-
         request.userInfo.username == '{{ $writer }}' ? (variables.isChangeLog ? 'changeLogHead' : 'foreign')
@@ -121,6 +129,7 @@ spec:
         : variables.resource == 'backups' ? (variables.isOurBackup ? 'anyField' : 'foreign')
         : variables.resource == 'plans' ? (variables.isOurPlan ? 'anyField' : 'foreign')
         : variables.resource == 'kuberneteses' ? (variables.isRebuilding ? 'anyField' : 'foreign')
+        : variables.resource == 'jobs' ? (variables.isWorkerJob || variables.isTalosJob ? 'anyField' : 'foreign')
         : variables.resource == 'rolebindings' ? (variables.isOurBinding ? 'anyField' : 'foreign')
         : variables.resource == 'persistentvolumeclaims' && !variables.isMemberClaim ? 'foreign'
         : variables.resource == 'persistentvolumes' && !variables.mayBeMemberVolume ? 'foreign'

@@ -25,11 +25,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// The chart's policy on writes confines the Secrets, the updates and the patches.
+// The chart's policy on writes confines the Secrets, the updates, the patches and the deletions.
 // +kubebuilder:rbac:groups="",resources=secrets,verbs=get;create
 // +kubebuilder:rbac:groups=apps.cozystack.io,resources=kuberneteses,verbs=get;create;update
 // +kubebuilder:rbac:groups=apps.cozystack.io,resources=kubernetesnodeses,verbs=create
 // +kubebuilder:rbac:groups=helm.toolkit.fluxcd.io,resources=helmreleases,verbs=patch
+// +kubebuilder:rbac:groups=batch,resources=jobs,verbs=list;delete
 
 // maxNamedPools is how many pools a message lists.
 const maxNamedPools = 10
@@ -156,7 +157,7 @@ func (rc *restoreContext) returnPools(ctx context.Context, app client.ObjectKey,
 		joins := isPool && pool.ControlPlane() == cozystack.ReleaseName(app.Name)
 		createdByJob := !release.CreationTimestamp.Before(&rc.view.delegate.CreationTimestamp)
 		if joins && !createdByJob && release.DeletionTimestamp.IsZero() {
-			if err := cozystack.ReapplyPool(ctx, rc, release, token); err != nil {
+			if err := cozystack.ReapplyPool(ctx, rc.Uncached, rc, release, token); err != nil {
 				return err
 			}
 		}

@@ -83,6 +83,9 @@ func newDeletedShop(t *testing.T) *deletedShop {
 		Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, options ...client.PatchOption) error {
 			return f.onWrite(func() error { return c.Patch(ctx, o, p, options...) })
 		},
+		Delete: func(ctx context.Context, c client.WithWatch, o client.Object, options ...client.DeleteOption) error {
+			return f.onWrite(func() error { return c.Delete(ctx, o, options...) })
+		},
 		SubResourcePatch: func(
 			ctx context.Context, c client.Client, _ string, o client.Object, p client.Patch, options ...client.SubResourcePatchOption,
 		) error {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -86,12 +87,51 @@ func TestAPlainRestoreJobBringsADeletedApplicationBack(t *testing.T) {
 	require.Empty(t, f.release("kubernetes-nodes-blog-md0").Annotations[forceAt])
 }
 
+// putTalosJob creates the Job that has written a pool's TalosConfigTemplate.
+func (f *deletedShop) putTalosJob(pool string) *batchv1.Job {
+	release := cozystack.PoolReleaseName(pool)
+	job := &batchv1.Job{Namespace: shopNamespace, Name: release + "-talos-reconcile-md0-07b3ea"}
+	job.Labels = map[string]string{"app.kubernetes.io/instance": release}
+	job.Spec.Template.Labels = map[string]string{"cozystack.io/talos-reconcile": release}
+	require.NoError(f.t, f.store.Create(f.t.Context(), job))
+	return job
+}
+
+func TestTheTalosJobOfASurvivingPoolIsGoneBeforeItsUpgrade(t *testing.T) {
+	f := newDeletedShop(t)
+	pool := f.install(cozystack.KindPool, "shop-md0", `{"cluster":"shop"}`)
+	f.install(cozystack.KindPool, "blog-md0", `{"cluster":"blog"}`)
+	old, ofNeighbor := f.putTalosJob("shop-md0"), f.putTalosJob("blog-md0")
+	old.Finalizers = []string{"example.com/held"}
+	require.NoError(t, f.store.Update(t.Context(), old))
+
+	job := f.request("back", "nightly", `{}`)
+	for range 16 {
+		_ = f.tryReconcile(t.Context(), job)
+		f.tick()
+	}
+	require.Empty(t, f.release(pool.Name).Annotations[forceAt])
+
+	require.True(t, f.exists(old.Name, old))
+	old.Finalizers = nil
+	require.NoError(t, f.store.Update(t.Context(), old))
+	f.run(job)
+	f.requireBack(job)
+	require.False(t, f.exists(old.Name, old))
+	require.True(t, f.exists(ofNeighbor.Name, ofNeighbor))
+
+	ofUpgrade := f.putTalosJob("shop-md0")
+	require.NoError(t, cozystack.ReapplyPool(t.Context(), f.store, f.store, f.release(pool.Name), string(f.controlPlane().UID)))
+	require.True(t, f.exists(ofUpgrade.Name, ofUpgrade), "a repeated step must not delete the Job of the upgrade")
+}
+
 func TestARebuildEndsTheSameIfKilledAtAnyWrite(t *testing.T) {
 	for _, applied := range []bool{false, true} {
 		for fatal, killed := 1, true; killed; fatal++ {
 			t.Run(fmt.Sprintf("write %d, applied %t", fatal, applied), func(t *testing.T) {
 				f := newDeletedShop(t)
 				f.install(cozystack.KindPool, "shop-md0", `{"cluster":"shop"}`)
+				talosJob := f.putTalosJob("shop-md0")
 				writes := 0
 				killed = false
 				f.onWrite = func(write func() error) error {
@@ -106,6 +146,8 @@ func TestARebuildEndsTheSameIfKilledAtAnyWrite(t *testing.T) {
 				}
 				f.requireBack(f.rebuild("back", `{}`))
 				require.Equal(t, false, f.delegateOptions()["safetySnapshot"])
+				require.False(t, f.exists(talosJob.Name, talosJob))
+				require.NotEmpty(t, f.release("kubernetes-nodes-shop-md0").Annotations[forceAt])
 				require.Greater(t, writes, 12)
 			})
 		}

@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
+	batchv1 "k8s.io/api/batch/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
@@ -16,6 +18,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
 // Cozystack's API server stores each application as a HelmRelease, whose values are the application's spec.
@@ -123,13 +126,46 @@ func PoolReleases(ctx context.Context, r client.Reader, namespace string) ([]flu
 
 // ReapplyPool makes Flux install the objects of a pool again. They are deleted with the control plane that the pool has
 // joined, and Flux does not notice that. Flux acts once for each token.
-func ReapplyPool(ctx context.Context, w client.Writer, release *fluxv2.HelmRelease, token string) error {
+func ReapplyPool(ctx context.Context, r client.Reader, w client.Writer, release *fluxv2.HelmRelease, token string) error {
 	const requestedAt, forceAt = "reconcile.fluxcd.io/requestedAt", "reconcile.fluxcd.io/forceAt"
 	if release.Annotations[forceAt] == token {
 		return nil
 	}
+	if err := deleteTalosJobs(ctx, r, w, release); err != nil {
+		return err
+	}
 	patch := fmt.Sprintf(`{"metadata":{"annotations":{%q:%q,%q:%q}}}`, requestedAt, token, forceAt, token)
 	return client.IgnoreNotFound(w.Patch(ctx, release.DeepCopy(), client.RawPatch(types.MergePatchType, []byte(patch))))
+}
+
+// deleteTalosJobs returns nil once a pool has no Job that writes its TalosConfigTemplate. That template is deleted with
+// the control plane, and no worker starts without it. Helm runs the Job again only if it is gone, and it stays for ten
+// minutes after it has ended. One that still runs may have read the deleted control plane.
+func deleteTalosJobs(ctx context.Context, r client.Reader, w client.Writer, release *fluxv2.HelmRelease) error {
+	jobs, err := talosJobs(ctx, r, release)
+	if err != nil || len(jobs) == 0 {
+		return err
+	}
+	for i := range jobs {
+		if err := w.Delete(ctx, &jobs[i], client.PropagationPolicy(metav1.DeletePropagationBackground)); client.IgnoreNotFound(err) != nil {
+			return fmt.Errorf("delete Job %s: %w", jobs[i].Name, err)
+		}
+	}
+	if jobs, err = talosJobs(ctx, r, release); err != nil || len(jobs) == 0 {
+		return err
+	}
+	return fault.Conflictf(backupsv1alpha1.ReasonRecreatingApplication, "Job %s still exists", jobs[0].Name)
+}
+
+func talosJobs(ctx context.Context, r client.Reader, release *fluxv2.HelmRelease) ([]batchv1.Job, error) {
+	list := &batchv1.JobList{}
+	ofRelease := client.MatchingLabels{"app.kubernetes.io/instance": release.Name}
+	if err := r.List(ctx, list, client.InNamespace(release.Namespace), ofRelease); err != nil {
+		return nil, fmt.Errorf("list the Jobs of HelmRelease %s: %w", release.Name, err)
+	}
+	return slices.DeleteFunc(list.Items, func(job batchv1.Job) bool {
+		return job.Spec.Template.Labels["cozystack.io/talos-reconcile"] != release.Name
+	}), nil
 }
 
 // GitOpsManager names what applies the application of a HelmRelease from Git, or returns "".

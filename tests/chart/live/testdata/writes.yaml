@@ -124,6 +124,36 @@
     - {patch: {metadata: {annotations: {reconcile.fluxcd.io/resetAt: uid}}}, refused: resetAt}
     - {patch: {spec: {values: {cluster: other}}}, refused: spec.values}
 
+- name: the Job that writes a pool's TalosConfigTemplate
+  object:
+    apiVersion: batch/v1
+    kind: Job
+    metadata: {namespace: tenant, name: kubernetes-nodes-shop-md0-talos-reconcile-md0-07b3ea}
+    spec:
+      template:
+        metadata: {labels: {cozystack.io/talos-reconcile: kubernetes-nodes-shop-md0}}
+        spec: &jobPod {restartPolicy: Never, containers: [{name: kubectl, image: kubectl}]}
+  writes:
+    - delete: true
+
+- name: another Job of a pool
+  object:
+    apiVersion: batch/v1
+    kind: Job
+    metadata: {namespace: tenant, name: kubernetes-nodes-shop-md0-unpin, labels: {cozy-etcd.io/worker: a}}
+    spec: {template: {spec: *jobPod}}
+  writes:
+    - {delete: true, refused: not one that cozy-etcd writes}
+
+- name: a worker's Job
+  object:
+    apiVersion: batch/v1
+    kind: Job
+    metadata: {namespace: system, name: worker, labels: {cozy-etcd.io/worker: a}}
+    spec: {template: {spec: *jobPod}}
+  writes:
+    - delete: true
+
 - name: a recreated Kubernetes application
   absent: true
   object: {apiVersion: apps.cozystack.io/v1alpha1, kind: Kubernetes, metadata: {namespace: tenant, name: shop}}
