@@ -165,7 +165,7 @@ func TestEachRestoreOfAControlPlaneWithANewPrefixPrintsTheCommandThatReturnsItsD
 	t.Parallel()
 	r := newReviewFixture(t)
 	ns, _ := r.createKube("former", 0) // No control plane of another test may have this schema.
-	r.put("{}", adminRoleOf("former_kube"), "/former_kube/secrets/shop/password")
+	r.put("{}", adminRoleOf("former_kube"), "/former_kube/namespaces/shop", "/former_kube/secrets/shop/password")
 	r.backUp(nil, ns)
 	r.recreate(ns)
 	successor := r.controlPlane(ns)
