@@ -22,6 +22,8 @@ const (
 	// Reference is the Backup of a Kubernetes application. It has no snapshot of its own, and only refers to a Backup of
 	// the application's etcd.
 	Reference
+	// SafetyReference is a Reference to a safety snapshot.
+	SafetyReference
 )
 
 // traits has what each kind has in common with others.
@@ -31,15 +33,19 @@ var traits = map[Kind]struct{ wholeEtcd, oneControlPlane, reference, safety bool
 	ControlPlaneSafety: {oneControlPlane: true, safety: true},
 	FromFile:           {oneControlPlane: true},
 	Reference:          {reference: true},
+	SafetyReference:    {reference: true, safety: true},
 }
 
 // KindOf classifies a Backup.
 func KindOf(b *backupsv1alpha1.Backup) Kind {
+	ofApplication := IsKubernetesApplication(b.Spec.ApplicationRef)
 	ofOneControlPlane := OnlyPrefix(b) != ""
 	switch {
 	case !IsEtcdStrategy(b.Spec.StrategyRef):
 		return Foreign
-	case IsKubernetesApplication(b.Spec.ApplicationRef):
+	case ofApplication && b.Annotations[backupsv1alpha1.AnnotationSafetyFor] != "":
+		return SafetyReference
+	case ofApplication:
 		return Reference
 	case ofOneControlPlane && RecordedLineage(b) == NoLineage:
 		return FromFile

@@ -58,6 +58,8 @@ type Facts struct {
 	ControlPlanes string
 	// SafetyFor names the RestoreJob whose safety snapshot this is.
 	SafetyFor string
+	// AfterRestoreOf is the RestoreScope of a run that follows restores.
+	AfterRestoreOf string
 	// OnlyPrefix is the prefix of the keys in a snapshot of one control plane. It is empty for a whole etcd.
 	OnlyPrefix string
 	// Corrupt is for etcd's CORRUPT alarm. The controller neither sets nor stores it: a BackupJob checks the alarms
@@ -68,15 +70,16 @@ type Facts struct {
 // Metadata returns the facts as entries of Backup.spec.driverMetadata.
 func (f Facts) Metadata() map[string]string {
 	m := map[string]string{
-		backupsv1alpha1.MetadataEtcdVersion:   f.Version,
-		backupsv1alpha1.MetadataClusterID:     f.ClusterID,
-		backupsv1alpha1.MetadataClusterUID:    f.ClusterUID,
-		backupsv1alpha1.MetadataRevision:      f.Revision,
-		backupsv1alpha1.MetadataClusterSpec:   f.ClusterSpec,
-		backupsv1alpha1.MetadataLineage:       f.Lineage,
-		backupsv1alpha1.MetadataControlPlanes: f.ControlPlanes,
-		backupsv1alpha1.MetadataSafetyFor:     f.SafetyFor,
-		backupsv1alpha1.MetadataOnlyPrefix:    f.OnlyPrefix,
+		backupsv1alpha1.MetadataEtcdVersion:    f.Version,
+		backupsv1alpha1.MetadataClusterID:      f.ClusterID,
+		backupsv1alpha1.MetadataClusterUID:     f.ClusterUID,
+		backupsv1alpha1.MetadataRevision:       f.Revision,
+		backupsv1alpha1.MetadataClusterSpec:    f.ClusterSpec,
+		backupsv1alpha1.MetadataLineage:        f.Lineage,
+		backupsv1alpha1.MetadataControlPlanes:  f.ControlPlanes,
+		backupsv1alpha1.MetadataSafetyFor:      f.SafetyFor,
+		backupsv1alpha1.MetadataAfterRestoreOf: f.AfterRestoreOf,
+		backupsv1alpha1.MetadataOnlyPrefix:     f.OnlyPrefix,
 	}
 
 	maps.DeleteFunc(m, func(_, value string) bool { return value == "" })
@@ -86,15 +89,16 @@ func (f Facts) Metadata() map[string]string {
 // FactsOf is the inverse of Facts.Metadata. It ignores other keys.
 func FactsOf(m map[string]string) Facts {
 	return Facts{
-		Version:       m[backupsv1alpha1.MetadataEtcdVersion],
-		ClusterID:     m[backupsv1alpha1.MetadataClusterID],
-		ClusterUID:    m[backupsv1alpha1.MetadataClusterUID],
-		Revision:      m[backupsv1alpha1.MetadataRevision],
-		ClusterSpec:   m[backupsv1alpha1.MetadataClusterSpec],
-		Lineage:       m[backupsv1alpha1.MetadataLineage],
-		ControlPlanes: m[backupsv1alpha1.MetadataControlPlanes],
-		SafetyFor:     m[backupsv1alpha1.MetadataSafetyFor],
-		OnlyPrefix:    m[backupsv1alpha1.MetadataOnlyPrefix],
+		Version:        m[backupsv1alpha1.MetadataEtcdVersion],
+		ClusterID:      m[backupsv1alpha1.MetadataClusterID],
+		ClusterUID:     m[backupsv1alpha1.MetadataClusterUID],
+		Revision:       m[backupsv1alpha1.MetadataRevision],
+		ClusterSpec:    m[backupsv1alpha1.MetadataClusterSpec],
+		Lineage:        m[backupsv1alpha1.MetadataLineage],
+		ControlPlanes:  m[backupsv1alpha1.MetadataControlPlanes],
+		SafetyFor:      m[backupsv1alpha1.MetadataSafetyFor],
+		AfterRestoreOf: m[backupsv1alpha1.MetadataAfterRestoreOf],
+		OnlyPrefix:     m[backupsv1alpha1.MetadataOnlyPrefix],
 	}
 }
 

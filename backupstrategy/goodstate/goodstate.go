@@ -54,6 +54,10 @@ type State struct {
 	// ClusterUID is the UID of the EtcdCluster that the snapshot was taken of. It may be empty. New does not set it.
 	ClusterUID string
 
+	// Restored means that Time is that of a restore of the snapshot. Only AsRestored sets it.
+	Restored bool
+
+	restores backupstrategy.Restores
 	// listed has the manifest's entries for the control planes.
 	listed backupstrategy.ControlPlanes
 }
@@ -106,6 +110,7 @@ func (s State) Incomplete() []string { return slices.Concat(s.HalfRestored, s.No
 // OfBackup describes a Backup, under its name.
 func OfBackup(b *backupsv1alpha1.Backup) State {
 	state := New(b.Name, b.Spec.TakenAt.Time, backupstrategy.SafetyFor(b), backupstrategy.ControlPlanesIn(b))
+	state.restores = backupstrategy.RestoresOf(b)
 	state.ClusterUID = b.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID]
 	if backupstrategy.KindOf(b).OfOneControlPlane() {
 		state.Flaw = Safety // even if a user has removed the name of its RestoreJob

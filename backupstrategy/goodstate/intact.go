@@ -1,8 +1,6 @@
 package goodstate
 
 import (
-	"slices"
-
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 )
 
@@ -12,21 +10,23 @@ func Intact(controlPlane backupstrategy.ManifestControlPlane) bool {
 }
 
 // LastIntact returns the newest state without a flaw in which a matching control plane is intact, and that control
-// plane's entry in it. The states may be in any order.
+// plane's entry in it. The states may be in any order. A restored one counts as taken at that restore.
 func LastIntact(
 	states []State, matches func(backupstrategy.ManifestControlPlane) bool,
 ) (State, backupstrategy.ManifestControlPlane, bool) {
-	for _, s := range slices.SortedFunc(slices.Values(states), newestFirst) {
-		if s.Flaw != "" {
-			continue
-		}
+	var last, lastRank State
+	var entry backupstrategy.ManifestControlPlane
+	found := false
+	for _, s := range states {
 		for _, listed := range s.listed {
-			if Intact(listed) && matches(listed) {
-				return s, listed, true
+			rank := s.AsRestored(listed.UID)
+			isLater := !found || newestFirst(rank, lastRank) < 0
+			if isLater && rank.Flaw == "" && Intact(listed) && matches(listed) {
+				last, lastRank, entry, found = s, rank, listed, true
 			}
 		}
 	}
-	return State{}, backupstrategy.ManifestControlPlane{}, false
+	return last, entry, found
 }
 
 // Listed returns the manifest's entries for the control planes.

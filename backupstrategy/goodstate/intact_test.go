@@ -8,6 +8,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 func TestTheLastIntactStateIsNeitherReplacedNorPartial(t *testing.T) {
@@ -36,4 +37,21 @@ func TestTheLastIntactStateIsNeitherReplacedNorPartial(t *testing.T) {
 
 	_, _, found = goodstate.LastIntact(states[:1], isKube)
 	require.False(t, found)
+}
+
+func TestTheLastIntactStateOfARestoredControlPlaneIsTheRestoredOne(t *testing.T) {
+	var states []goodstate.State
+	for day, name := range []string{"monday", "tuesday"} {
+		backup := builder.Backup("a", name).TakenAt(time.Date(2026, 3, 2+day, 0, 0, 0, 0, time.UTC)).
+			WithDriverMetadata("cozy-etcd.io/control-planes", `[{"name":"kube","uid":"1"},{"name":"neighbor","uid":"2"}]`)
+		if name == "monday" {
+			backup.WithAnnotation("cozy-etcd.io/restored-at", `{"1":"2026-03-04T00:00:00Z"}`)
+		}
+		states = append(states, goodstate.OfBackup(backup.Build()))
+	}
+
+	for name, want := range map[string]string{"kube": "monday", "neighbor": "tuesday"} {
+		last, _, _ := goodstate.LastIntact(states, func(p backupstrategy.ManifestControlPlane) bool { return p.Name == name })
+		require.Equal(t, want, last.Name, name)
+	}
 }

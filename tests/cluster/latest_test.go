@@ -68,16 +68,20 @@ func TestPointInTimeLatest(t *testing.T) {
 func (tn *tenant) planWithChangeLog() { tn.planWithChangeLogIn(setting("BACKUP_CLASS", "etcd-s3")) }
 
 func (tn *tenant) planWithChangeLogIn(class string) {
-	plan := &backupsv1alpha1.Plan{ObjectMeta: tn.meta("logged"), Spec: backupsv1alpha1.PlanSpec{
+	tn.createPlanNeverDue("logged", class, map[string]string{
+		"cozy-etcd.io/changeLog.enabled": "true", "cozy-etcd.io/changeLog.flushInterval": shortestFlush.String(),
+	})
+}
+
+func (tn *tenant) createPlanNeverDue(name, class string, annotations map[string]string) {
+	plan := &backupsv1alpha1.Plan{ObjectMeta: tn.meta(name), Spec: backupsv1alpha1.PlanSpec{
 		ApplicationRef: corev1.TypedLocalObjectReference{
 			APIGroup: ptr.To(backupsv1alpha1.DefaultApplicationGroup), Kind: backupsv1alpha1.EtcdApplicationKind, Name: release,
 		},
 		BackupClassName: class,
 		Schedule:        backupsv1alpha1.PlanSchedule{Type: "cron", Cron: "0 0 29 2 *"},
 	}}
-	plan.Annotations = map[string]string{
-		"cozy-etcd.io/changeLog.enabled": "true", "cozy-etcd.io/changeLog.flushInterval": shortestFlush.String(),
-	}
+	plan.Annotations = annotations
 	require.NoError(tn.t, tn.Create(tn.t.Context(), plan))
 	tn.t.Cleanup(func() { require.NoError(tn.t, client.IgnoreNotFound(tn.Delete(context.Background(), plan))) })
 }

@@ -122,8 +122,5 @@ func (a ownApplication) restoreAfterCozystackFailed() {
 
 	require.Equal(a.t, []string{"ours", ""}, []string{a.plane.get("note"), a.plane.get("only-theirs")})
 	a.awaitCozyRelease(a.plane.name)
-	// The newest Backup is the half-restored one.
-	a.awaitExit(exitFailed, "kubectl cozy-etcd backup --wait", a.asTenantAdmin("status")...)
-	a.runAsTenant("backup", "--wait")
 	a.awaitProtected()
 }

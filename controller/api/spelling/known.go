@@ -34,7 +34,7 @@ var otherNames = []string{
 	"high-water-revision", "image-digest", "imported", "kept-by", "kept-claim-uid", "kept-until", "lineage", "mirror",
 	"kept-for-restore", "change-log", "live-writes", "lock", "lost-control-planes", "namespace", "ops-request", "parameters",
 	"prior-reclaim-policy", "proof", "record", "recovery", "remove-by", "replicas-before",
-	"restore", "restore-succeeded", "restored", "restored-by",
+	"restore", "restore-succeeded", "restored", "restored-by", "restored-at", "after-restore-of",
 	"restored-lineage", "restorejob", "revalidate", "revision", "rotated-by", "run-as-uid", "safety-for", "scheduled",
 	"strategy", "successor", "suspended-by", "tenant-chart", "under-way", "uninstall", "uninstall-since", "unreadable",
 	"allow-etcd-args", "awaits-ready",

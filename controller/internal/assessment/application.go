@@ -234,20 +234,20 @@ func temporaryVerdict[V ~string](value V, message string) (V, []problem) {
 // If two sources were taken in the same second, the Backup with the higher name wins.
 func (a Application) newestBackup() *protectionv1alpha1.ApplicationBackup {
 	var newest *protectionv1alpha1.ApplicationBackup
+	var newestGoodAt time.Time
 	for _, reference := range a.References {
-		takenAt := a.Sources.RestorableAt(reference.Source)
-		if takenAt.IsZero() {
+		goodAt := a.Sources.GoodAt(reference.Source)
+		if goodAt.IsZero() {
 			continue
 		}
-		if newest != nil {
-			order := cmp.Or(takenAt.Compare(newest.TakenAt.Time), cmp.Compare(reference.Name, newest.Name))
-			if order <= 0 {
-				continue
-			}
+		if newest != nil && cmp.Or(goodAt.Compare(newestGoodAt), cmp.Compare(reference.Name, newest.Name)) <= 0 {
+			continue
 		}
+		source, _ := a.Sources.find(reference.Source)
+		newestGoodAt = goodAt
 		newest = &protectionv1alpha1.ApplicationBackup{
 			Name:         reference.Name,
-			TakenAt:      metav1.NewTime(takenAt),
+			TakenAt:      metav1.Unix(source.takenAt, 0),
 			Verification: reference.Verification,
 		}
 	}

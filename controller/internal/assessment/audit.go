@@ -13,6 +13,7 @@ import (
 // auditFacts are what an auditor asks about an etcd's Backups.
 type auditFacts struct {
 	lastGood        *protectionv1alpha1.Backup
+	newestGood      newestGood
 	lastTestRestore *protectionv1alpha1.TestRestore
 	// keysSealed is that condition of lastWithKeysChecked, the newest Backup of control planes that has it.
 	keysSealed          metav1.Condition
@@ -25,8 +26,8 @@ func (a *auditFacts) add(backup *backupsv1alpha1.Backup, usable *protectionv1alp
 	if test != nil && (a.lastTestRestore == nil || isLaterTest(test, a.lastTestRestore)) {
 		a.lastTestRestore = test
 	}
-	if !backupstrategy.KindOf(backup).IsSafety() {
-		a.lastGood = newerBackup(a.lastGood, usable)
+	if usable != nil && a.newestGood.offer(backup) {
+		a.lastGood = usable
 	}
 
 	sealed := status.Find(backup.Status.Conditions, backupsv1alpha1.ConditionKeysSealed)

@@ -5,10 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
@@ -25,10 +23,9 @@ const severalLineages = " It has Backups of several lineages, and the newest may
 
 // newestState is the newest good state of one lineage.
 type newestState struct {
-	state changelogstate.StoredState
-	found bool
-	// snapshot is the newest Backup without a flaw, or nil.
-	snapshot *protectionv1alpha1.Backup
+	state    changelogstate.StoredState
+	found    bool
+	snapshot newestGood
 	// imported means that this Backup was imported, so only the store knows whether a change log follows it.
 	imported bool
 	// controlPlaneUIDs are the control planes in the Backup to which the change log is applied.
@@ -36,6 +33,26 @@ type newestState struct {
 
 	// bases is set only while the Backups are listed.
 	bases []changelogstate.Snapshot
+}
+
+// newestGood finds the newest good snapshot of an etcd, and keeps nothing else of the Backups that it is offered.
+type newestGood struct{ state *goodstate.State }
+
+// offer reports whether a usable Backup is the newest good one so far.
+func (n *newestGood) offer(backup *backupsv1alpha1.Backup) bool {
+	if isOnlyHalfRestored(backup) {
+		return false
+	}
+	state := goodstate.Dated(backup).AsRestored(backupsv1alpha1.WholeEtcd)
+	n.state = goodstate.Choose(append(n.states(), state)).Newest
+	return n.state != nil && n.state.Name == backup.Name
+}
+
+func (n *newestGood) states() []goodstate.State {
+	if n.state == nil {
+		return nil
+	}
+	return []goodstate.State{*n.state}
 }
 
 // add includes a Backup of a lineage.
@@ -53,10 +70,7 @@ func (all newestStates) add(backup *backupsv1alpha1.Backup, lineage string) {
 		n.bases = append(n.bases, base)
 	}
 
-	flawed := backupstrategy.KindOf(backup).IsSafety() || isOnlyHalfRestored(backup)
-	described := &protectionv1alpha1.Backup{Name: backup.Name, TakenAt: backup.Spec.TakenAt}
-	if !flawed && isNewerBackup(described, n.snapshot) {
-		n.snapshot = described
+	if n.snapshot.offer(backup) {
 		n.imported = backupsv1alpha1.IsImported(backup)
 	}
 }
@@ -64,11 +78,7 @@ func (all newestStates) add(backup *backupsv1alpha1.Backup, lineage string) {
 // conclude chooses the states after all Backups have been added.
 func (all newestStates) conclude() {
 	for _, n := range all {
-		var states []goodstate.State
-		if n.snapshot != nil {
-			states = append(states, goodstate.State{Name: n.snapshot.Name, Time: n.snapshot.TakenAt.Time})
-		}
-		n.state, n.found = changelogstate.NewestState(states, n.bases)
+		n.state, n.found = changelogstate.NewestState(n.snapshot.states(), n.bases)
 		for _, base := range n.bases {
 			if n.state.Base != nil && base.Backup == n.state.Backup {
 				n.controlPlaneUIDs = slices.Collect(maps.Values(base.State.ControlPlanes))

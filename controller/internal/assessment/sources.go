@@ -67,9 +67,9 @@ func CanRestore(backup *backupsv1alpha1.Backup, etcd string, tcp *kamajiv1alpha1
 // Sources summarizes the sources of one control plane. A source is a Backup of an etcd that holds the control plane's
 // data. The Backups of a Kubernetes application are references to such sources.
 type Sources struct {
-	// NewestGood is the newest source that can be restored and is not a safety snapshot, or nil. A safety snapshot is
-	// the Backup that a restore takes of the data that it replaces.
-	NewestGood *reference.Source
+	// NewestGood is the source with the latest GoodAt, or nil.
+	NewestGood   *reference.Source
+	newestGoodAt time.Time
 
 	all     []sourceState
 	windows []protectionv1alpha1.Window
@@ -83,10 +83,10 @@ type Sources struct {
 
 // sourceState describes one source. One is kept for each Backup and control plane, so the struct must stay small.
 type sourceState struct {
-	uid        types.UID
-	lineage    string // It is empty if the Backup records no lineage.
-	takenAt    int64  // The unit is Unix seconds.
-	restorable bool
+	uid     types.UID
+	lineage string // It is empty if the Backup records no lineage.
+	takenAt int64  // The unit is Unix seconds.
+	goodAt  int64  // The unit is Unix milliseconds. It is 0 if the source is no good state.
 }
 
 func (s Sources) find(uid types.UID) (sourceState, bool) {
@@ -104,14 +104,14 @@ func (s Sources) Has(uid types.UID) bool {
 	return found
 }
 
-// RestorableAt returns when the source with this UID was taken. It returns the zero time if the control plane cannot
-// be restored from that source.
-func (s Sources) RestorableAt(uid types.UID) time.Time {
+// GoodAt returns when the source with this UID was taken, or when the control plane was restored from it. It returns the
+// zero time if that source is no good state of the control plane.
+func (s Sources) GoodAt(uid types.UID) time.Time {
 	source, _ := s.find(uid)
-	if !source.restorable {
+	if source.goodAt == 0 {
 		return time.Time{}
 	}
-	return time.Unix(source.takenAt, 0)
+	return time.UnixMilli(source.goodAt)
 }
 
 // LineageOf returns the lineage that the source with this UID records, or "".
@@ -146,9 +146,10 @@ func IndexSources(eachBackup func(visit func(*backupsv1alpha1.Backup)) error) (*
 	return index, nil
 }
 
-// isRegularBackup reports whether a Backup holds a usable snapshot of the whole etcd that is not a safety snapshot.
+// isRegularBackup reports whether a Backup holds a usable snapshot of the whole etcd, and was taken for all control planes.
 func isRegularBackup(backup *backupsv1alpha1.Backup) bool {
-	return backupstrategy.KindOf(backup) == backupstrategy.Regular && deletionmark.IsUsable(backup)
+	followsRestore := len(backupstrategy.FollowsRestoreOf(backup)) > 0
+	return backupstrategy.KindOf(backup) == backupstrategy.Regular && deletionmark.IsUsable(backup) && !followsRestore
 }
 
 // add makes a Backup a source of each control plane whose data it holds.
@@ -157,16 +158,15 @@ func (index *SourceIndex) add(backup *backupsv1alpha1.Backup) {
 		if index.sources[place] == nil {
 			index.sources[place] = &Sources{}
 		}
-		index.sources[place].add(backup, restorable)
+		index.sources[place].add(backup, place.controlPlane, restorable)
 	}
 }
 
-func (s *Sources) add(backup *backupsv1alpha1.Backup, restorable bool) {
+func (s *Sources) add(backup *backupsv1alpha1.Backup, controlPlane types.UID, restorable bool) {
 	s.all = append(s.all, sourceState{
-		uid:        backup.UID,
-		lineage:    backupstrategy.RecordedLineage(backup),
-		takenAt:    backup.Spec.TakenAt.Unix(),
-		restorable: restorable,
+		uid:     backup.UID,
+		lineage: backupstrategy.RecordedLineage(backup),
+		takenAt: backup.Spec.TakenAt.Unix(),
 	})
 	if !restorable {
 		return
@@ -178,16 +178,23 @@ func (s *Sources) add(backup *backupsv1alpha1.Backup, restorable bool) {
 		s.bases = append(s.bases, base)
 	}
 
-	isNewest := s.NewestGood == nil || !backup.Spec.TakenAt.Time.Before(s.NewestGood.TakenAt)
-	if isNewest && !backupstrategy.KindOf(backup).IsSafety() {
-		s.NewestGood = new(reference.SourceOf(backup))
+	state := goodstate.Dated(backup).AsRestored(string(controlPlane))
+	// The run after a neighbor's restore may have damage that this control plane's own restore has yet to repair.
+	restored := backupstrategy.FollowsRestoreOf(backup)
+	takenForOthers := len(restored) > 0 && !restored.Covers(string(controlPlane)) && !state.Restored
+	if state.Flaw != "" || takenForOthers {
+		return
+	}
+	s.all[len(s.all)-1].goodAt = state.Time.UnixMilli()
+	if !state.Time.Before(s.newestGoodAt) {
+		s.NewestGood, s.newestGoodAt = new(reference.SourceOf(backup)), state.Time
 	}
 }
 
 // conclude completes the summary after all Backups have been added. newestOfEtcd is when the newest regular Backup of
 // the control plane's etcd was taken.
 func (s *Sources) conclude(newestOfEtcd time.Time) {
-	s.missingFromNewest = s.NewestGood != nil && newestOfEtcd.After(s.NewestGood.TakenAt)
+	s.missingFromNewest = s.NewestGood != nil && newestOfEtcd.After(s.newestGoodAt)
 
 	s.windows = windowsOf(s.bases)
 	for i, window := range s.windows {

@@ -446,8 +446,9 @@ spec:
                     type: string
                 type: object
               lastGoodBackup:
-                description: LastGoodBackup is like NewestBackup, but is neither a
-                  safety snapshot nor has only half-restored control planes.
+                description: |-
+                  LastGoodBackup is like NewestBackup, but is neither a safety snapshot nor has only half-restored control planes.
+                  A Backup that was restored counts as taken at the end of that restore.
                 properties:
                   name:
                     description: Name is the name of the Backup.

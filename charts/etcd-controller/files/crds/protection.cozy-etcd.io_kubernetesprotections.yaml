@@ -257,8 +257,9 @@ spec:
                   if the application's etcd is in that state, and Deleted or Missing if the application is gone.
                 type: string
               newestBackup:
-                description: NewestBackup is the application's newest Backup that
-                  can be restored.
+                description: |-
+                  NewestBackup is the application's newest good Backup. That is no safety snapshot, unless a restore has returned to it.
+                  A Backup that was restored counts as taken at the end of that restore.
                 properties:
                   name:
                     description: Name is the name of the Backup in the application's

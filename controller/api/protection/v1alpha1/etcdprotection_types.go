@@ -78,6 +78,7 @@ type Assessment struct {
 	// NewestVerifiedBackup is the newest verified Backup of the running cluster's lineage.
 	NewestVerifiedBackup *Backup `json:"newestVerifiedBackup,omitempty"`
 	// LastGoodBackup is like NewestBackup, but is neither a safety snapshot nor has only half-restored control planes.
+	// A Backup that was restored counts as taken at the end of that restore.
 	LastGoodBackup *Backup `json:"lastGoodBackup,omitempty"`
 	// LastTestRestore is the most recent test restore of a Backup that still exists.
 	LastTestRestore *TestRestore `json:"lastTestRestore,omitempty"`

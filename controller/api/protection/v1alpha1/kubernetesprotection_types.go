@@ -58,7 +58,8 @@ type ApplicationAssessment struct {
 	// Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind,
 	// Retained or Unknown.
 	Protection Protection `json:"protection"`
-	// NewestBackup is the application's newest Backup that can be restored.
+	// NewestBackup is the application's newest good Backup. That is no safety snapshot, unless a restore has returned to it.
+	// A Backup that was restored counts as taken at the end of that restore.
 	NewestBackup *ApplicationBackup `json:"newestBackup,omitempty"`
 	// NextRun is the time of the etcd's next scheduled backup.
 	NextRun metav1.Time `json:"nextRun,omitzero"`

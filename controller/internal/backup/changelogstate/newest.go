@@ -35,10 +35,11 @@ func NewestState(states []goodstate.State, bases []Snapshot) (_ StoredState, fou
 // EndsBefore reports whether the newest good snapshot has later data than the change log that follows a base. That
 // happens after the log was switched off. end is zero while the log is open, and newest may be nil.
 func EndsBefore(end time.Time, base string, newest *goodstate.State) bool {
-	if newest == nil || newest.Name == base {
+	if newest == nil {
 		return false
 	}
-	return !end.IsZero() && newest.Time.After(end)
+	logFollowsIt := newest.Name == base && !newest.Restored
+	return !logFollowsIt && !end.IsZero() && newest.Time.After(end)
 }
 
 // Target returns the recovery target that reaches the state. It is zero if the Backup is restored as it is.

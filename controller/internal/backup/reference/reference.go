@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
@@ -22,6 +23,7 @@ type Source struct {
 	TakenAt      time.Time
 	Verification string
 	Strategy     corev1.TypedLocalObjectReference
+	Safety       bool
 }
 
 // SourceOf describes a Backup of an etcd.
@@ -31,6 +33,7 @@ func SourceOf(backup *backupsv1alpha1.Backup) Source {
 		TakenAt:      backup.Spec.TakenAt.Time,
 		Verification: backupsv1alpha1.VerificationOf(backup).Level,
 		Strategy:     backup.Spec.StrategyRef,
+		Safety:       backupstrategy.KindOf(backup).IsSafety(),
 	}
 }
 
@@ -57,7 +60,16 @@ func New(application, etcd client.ObjectKey, controlPlane types.UID, source Sour
 	}
 	Assign(reference, application, etcd, controlPlane)
 	SetVerification(reference, source.Verification)
+	if source.Safety {
+		SetSafetyFor(reference, backupsv1alpha1.UnknownRestoreJob)
+	}
 	return reference
+}
+
+// SetSafetyFor says that a reference is to the safety snapshot of an application's RestoreJob. The source names a job of
+// the etcd instead, which the application may not see.
+func SetSafetyFor(reference *backupsv1alpha1.Backup, job string) {
+	metav1.SetMetaDataAnnotation(&reference.ObjectMeta, backupsv1alpha1.AnnotationSafetyFor, job)
 }
 
 // Name returns the name of an application's reference for a time.

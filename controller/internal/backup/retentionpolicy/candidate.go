@@ -27,6 +27,11 @@ type Candidate struct {
 	// ExtraBase means that the Backup was taken outside the schedule, because a change log needed a base, or after a
 	// recovery. It expires under the same rules as the scheduled runs, but displaces none of them.
 	ExtraBase bool
+	// FollowsRestore means that the Backup is the run that a restore has requested. It makes no other Backup expire: the
+	// restore may be undone, and other control planes may have damage that has yet to be repaired.
+	FollowsRestore bool
+	// RestoredAt is when the Backup was last restored, if it records that.
+	RestoredAt time.Time
 	// Pinned means that a user keeps the Backup from the rules.
 	Pinned bool
 	// LogID is the change log of which the Backup is a base, or "".
@@ -67,6 +72,9 @@ type Candidate struct {
 	NotWhole      []string
 }
 
+// supersedesOlder reports whether older Backups may expire because this one exists.
+func (c Candidate) supersedesOlder() bool { return c.Good && !c.FollowsRestore }
+
 func (c Candidate) isRunOf(plan string) bool { return c.Plan == plan && !c.Manual }
 
 // CandidateOf collects the facts about a Backup. evaluated is false for a Backup that counts as deleted already,
@@ -86,15 +94,16 @@ func (s Scope) CandidateOf(
 	}
 
 	candidate = Candidate{
-		Name:      backup.Name,
-		TakenAt:   timeTaken(backup),
-		Usable:    deletionmark.IsUsable(backup),
-		FailedAt:  timeFailed(backup),
-		Verified:  deletionmark.IsVerified(backup),
-		Protected: s.whyProtected(backup, restores),
-		HeldUntil: mirroring.HoldUntil(backup),
-		MarkedBy:  markedBy,
-		Pinned:    IsPinned(backup),
+		Name:       backup.Name,
+		TakenAt:    timeTaken(backup),
+		Usable:     deletionmark.IsUsable(backup),
+		FailedAt:   timeFailed(backup),
+		Verified:   deletionmark.IsVerified(backup),
+		Protected:  s.whyProtected(backup, restores),
+		HeldUntil:  mirroring.HoldUntil(backup),
+		MarkedBy:   markedBy,
+		Pinned:     IsPinned(backup),
+		RestoredAt: backupstrategy.RestoresOf(backup).Last(),
 	}
 	candidate.NeededByLog = NeededByLog(backup)
 	candidate.MayBeImportedBase = backupsv1alpha1.IsImported(backup) && s.ofRunningCluster(backup)
@@ -116,6 +125,7 @@ func (s Scope) CandidateOf(
 		candidate.Plan = backup.Spec.PlanRef.Name
 		candidate.Manual = !IsRun(backup)
 		candidate.ExtraBase = recoveryName.MatchString(backup.Name) || IsBaseName(backup.Name)
+		candidate.FollowsRestore = IsRestoredRun(backup.Name)
 	}
 	// SafetyFor names the RestoreJob that took the Backup as its safety snapshot. A delegate is the RestoreJob that the
 	// controller creates on behalf of a Kubernetes application.

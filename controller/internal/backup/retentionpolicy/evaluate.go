@@ -83,6 +83,7 @@ func Evaluate(policy backupstrategy.Retention, plan string, candidates []Candida
 		now:        now,
 		goodStates: chooseGoodStates(candidates, now),
 		periods:    periodsOf(policy),
+		restores:   restoresAmong(candidates, now),
 	}
 	result := Evaluation{Verdicts: make(map[string]Verdict, len(candidates))}
 	for _, candidate := range candidates {
@@ -137,6 +138,7 @@ type evaluator struct {
 	plan       string
 	now        time.Time
 	goodStates goodstate.Choice
+	restores   restores
 
 	// The other fields describe the Backups that were visited so far.
 
@@ -164,10 +166,10 @@ func (e *evaluator) evaluateNext(candidate Candidate) Verdict {
 	verdict = e.applyExceptions(candidate, verdict)
 	e.noteWindowStart(candidate, verdict)
 
-	if candidate.Good && e.successor == "" {
+	if candidate.supersedesOlder() && e.successor == "" {
 		e.successor = candidate.Name
 	}
-	if candidate.Good && candidate.Verified {
+	if candidate.supersedesOlder() && candidate.Verified {
 		e.foundVerified = true
 	}
 	return verdict
@@ -249,12 +251,18 @@ func (e *evaluator) applyExceptions(candidate Candidate, verdict Verdict) Verdic
 	switch {
 	case candidate.Protected != "":
 		return Verdict{Reason: candidate.Protected}
+	case e.restores.isCurrent(candidate):
+		return Verdict{Reason: "restored since the last Backup"}
+	case !hasSuccessor && candidate.Good && candidate.TakenAt.Before(e.restores.last):
+		return Verdict{Reason: "last Backup before a restore"}
 	case !hasSuccessor && candidate.Good:
 		return Verdict{Reason: "newest good Backup"}
 	case !hasSuccessor:
 		return Verdict{Reason: "no newer good Backup"}
 	case verdict.deletes() && e.goodStates.Needs(candidate.Name):
 		return Verdict{Reason: e.describeNeed(candidate.Name)}
+	case verdict.deletes() && e.restores.goodStatesBefore.Needs(candidate.Name):
+		return Verdict{Reason: "last Backup of a control plane before a restore"}
 	case isNewestVerified:
 		return Verdict{Reason: "newest verified Backup"}
 	case verdict.deletes() && candidate.NeededByLog:

@@ -16,12 +16,15 @@ import (
 //	PLAN-MINUTE-shared-base  a run that the tenants below the etcd's owner (its descendants) share
 //	PLAN-MINUTE-ready-base   a run for a control plane that has become ready since the last Backup
 //
+// A run that follows a restore has "-restored" before "-base". It does not start before its MINUTE.
+//
 // If a Backup is damaged, the run that replaces it has the same name with the suffix "-again".
 const (
-	baseSuffix   = "-base"
-	sharedInfix  = "-shared"
-	readyInfix   = "-ready"
-	retakeSuffix = "-again"
+	baseSuffix    = "-base"
+	sharedInfix   = "-shared"
+	readyInfix    = "-ready"
+	restoredInfix = "-restored"
+	retakeSuffix  = "-again"
 )
 
 const (
@@ -67,6 +70,27 @@ func SharedRunName(plan string, at time.Time) string {
 	return fmt.Sprint(plan, "-", at.Unix()/secondsPerMinute, sharedInfix, baseSuffix)
 }
 
+// RestoredRunName returns the name for a run that follows a restore.
+func RestoredRunName(plan string, start time.Time) string {
+	return fmt.Sprint(plan, "-", start.Unix()/secondsPerMinute, restoredInfix, baseSuffix)
+}
+
+// SharedRestoredRunName returns the name for a run that follows the restores of descendants.
+func SharedRestoredRunName(plan string, start time.Time) string {
+	return fmt.Sprint(plan, "-", start.Unix()/secondsPerMinute, sharedInfix, restoredInfix, baseSuffix)
+}
+
+// IsRestoredRun reports whether a BackupJob or Backup is named like a run that follows a restore.
+func IsRestoredRun(name string) bool {
+	return strings.HasSuffix(strings.TrimSuffix(name, retakeSuffix), restoredInfix+baseSuffix)
+}
+
+// StartOfRestoredRun returns when a run that follows a restore may start. It returns false for any other name.
+func StartOfRestoredRun(name, plan string) (time.Time, bool) {
+	minute, parsed := minuteOfRun(name, plan)
+	return time.Unix(minute*secondsPerMinute, 0), parsed && IsRestoredRun(name)
+}
+
 // IsSharedRun reports whether a Backup is named like a shared run of the Plan.
 func IsSharedRun(name, plan string) bool {
 	afterPlan, ofPlan := strings.CutPrefix(name, plan)
@@ -84,6 +108,7 @@ func IsBaseName(name string) bool {
 // minuteOfRun returns the MINUTE in the name of a run. It returns false if the name is not that of a run of the Plan.
 func minuteOfRun(name, plan string) (int64, bool) {
 	name = strings.TrimSuffix(name, retakeSuffix)
+	name = strings.TrimSuffix(name, restoredInfix+baseSuffix)
 	name = strings.TrimSuffix(name, baseSuffix)
 	name = strings.TrimSuffix(name, readyInfix)
 	afterPlan, ofPlan := strings.CutPrefix(name, plan+"-")

@@ -7,7 +7,7 @@ import "time"
 
 // canStartWindow reports whether a Backup may be kept as the newest one before a window. A Backup that was taken for
 // an application may not, because it expires after delegatedMaxAge.
-func (c Candidate) canStartWindow() bool { return c.Good && !c.Delegated }
+func (c Candidate) canStartWindow() bool { return c.supersedesOlder() && !c.Delegated }
 
 // expireAfterWindow returns a verdict that deletes a Backup once the next good Backup has left the window too. next is
 // when that Backup was taken, or zero if there is none.

@@ -84,7 +84,7 @@ func newKubernetesItem(b *backupsv1alpha1.Backup) item {
 		Namespace:    b.Namespace,
 		Name:         b.Name,
 		Type:         typeOf(b),
-		SafetyFor:    backupstrategy.SafetyFor(b),
+		SafetyFor:    b.Annotations[backupsv1alpha1.AnnotationSafetyFor],
 		Kubernetes:   b.Spec.ApplicationRef.Name,
 		TakenAt:      b.Spec.TakenAt.UTC(),
 		Verification: b.Labels[backupsv1alpha1.LabelSourceVerification],
@@ -167,6 +167,8 @@ func typeOf(b *backupsv1alpha1.Backup) string {
 		return "Safety"
 	case backupsv1alpha1.IsImported(b), kind == backupstrategy.FromFile:
 		return "Imported"
+	case retentionpolicy.IsRun(b) && retentionpolicy.IsRestoredRun(b.Name):
+		return "AfterRestore"
 	case retentionpolicy.IsRun(b) && retentionpolicy.IsBaseName(b.Name):
 		return "Base"
 	case retentionpolicy.IsRun(b), b.Labels[backupsv1alpha1.LabelAutomatic] == "true":

@@ -271,10 +271,11 @@ func (s *Set) describeCandidate(b *backupsv1alpha1.Backup) string {
 // after the log was switched off.
 func (s *Set) checkNewest(base *backupsv1alpha1.Backup, suggest func(backup string) string) error {
 	baseLineage, _ := s.Lineage(base)
-	var states []goodstate.State
+	var states, asRestored []goodstate.State
 	for _, b := range s.Backups {
 		if id, _ := s.Lineage(b); id == baseLineage {
 			states = append(states, goodstate.OfBackup(b))
+			asRestored = append(asRestored, goodstate.OfEtcd(b))
 		}
 	}
 	// A flawed Backup, such as a safety snapshot, does not count as the newest.
@@ -283,7 +284,12 @@ func (s *Set) checkNewest(base *backupsv1alpha1.Backup, suggest func(backup stri
 	if !changelogstate.EndsBefore(recorded.End, base.Name, newest) {
 		return nil
 	}
-	return command.Errorf(command.ExitNotFound, "the change log ends at %s (%s), but Backup %s of %s is newer. "+
+	newest = goodstate.Choose(asRestored).Newest
+	dated := "of "
+	if newest.Restored {
+		dated = "as restored at "
+	}
+	return command.Errorf(command.ExitNotFound, "the change log ends at %s (%s), but Backup %s %s is newer. "+
 		"Use that Backup without a target. For the end of the log, run: %s",
-		text.ExactTime(recorded.End), recorded.Cause, newest.Name, text.ExactTime(newest.Time), suggest(base.Name))
+		text.ExactTime(recorded.End), recorded.Cause, newest.Name, dated+text.ExactTime(newest.Time), suggest(base.Name))
 }

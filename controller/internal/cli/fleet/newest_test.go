@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
@@ -22,6 +23,21 @@ func adviceFor(t *testing.T, a tenant) string {
 		all = append(all, e.Describe(problem))
 	}
 	return strings.Join(all, "\n")
+}
+
+func restoreAgo(backup *backupsv1alpha1.Backup, age time.Duration) {
+	stored := `{"etcd":"` + timeAgo(age).UTC().Format(time.RFC3339) + `"}`
+	metav1.SetMetaDataAnnotation(&backup.ObjectMeta, "cozy-etcd.io/restored-at", stored)
+}
+
+func TestTheRestoredBackupIsTheLastGoodOne(t *testing.T) {
+	a := fleettest.NewTenant("a")
+	a.Cluster = nil
+	a.Backup = nil
+	restoreAgo(addBackup(a, "monday", "lineage", 9*time.Hour), time.Hour)
+	addBackup(a, "tuesday", "lineage", 5*time.Hour)
+
+	require.Equal(t, "monday", load(t, a)[0].LastGoodBackup.Name)
 }
 
 func TestAdviceToRestoreALostEtcdNamesItsNewestState(t *testing.T) {
@@ -89,6 +105,27 @@ func TestAdviceToRestoreALostEtcdNamesItsNewestState(t *testing.T) {
 				addBackup(a, "last", lostLineage, 5*time.Hour)
 				safety := addBackup(a, "safety", lostLineage, time.Hour)
 				safety.Spec.DriverMetadata[backupsv1alpha1.MetadataSafetyFor] = "job"
+			},
+			want: "restore last --method Replace -n a",
+		},
+		"a Backup that was restored": {
+			store: func(a tenant) {
+				restoreAgo(addBackup(a, "monday", lostLineage, 9*time.Hour), time.Hour)
+				addBackup(a, "tuesday", lostLineage, 5*time.Hour)
+			},
+			want: "restore monday --method Replace -n a",
+		},
+		"a base that was restored after the end of its log": {
+			store: func(a tenant) {
+				addBase(a, endedAgo(2*time.Hour, changelogstate.CauseCompacted))
+				restoreAgo(a.Others[0].(*backupsv1alpha1.Backup), time.Hour)
+			},
+			want: "restore base --method Replace -n a",
+		},
+		"a Backup after a restore": {
+			store: func(a tenant) {
+				restoreAgo(addBackup(a, "monday", lostLineage, 9*time.Hour), 2*time.Hour)
+				addBackup(a, "last", lostLineage, time.Hour)
 			},
 			want: "restore last --method Replace -n a",
 		},

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -138,7 +139,7 @@ func readApplication(ctx context.Context, source fleet.Source, key client.Object
 	return app, nil
 }
 
-// newestReference returns the application's newest Backup, or nil. It cannot tell whether that Backup can be restored.
+// newestReference returns the application's newest Backup that is no safety snapshot, or nil. It may not be restorable.
 // The Backups of an application are called references, because they refer to Backups of its etcd.
 func newestReference(
 	ctx context.Context, reader client.Reader, key client.ObjectKey,
@@ -149,7 +150,7 @@ func newestReference(
 	}
 	references = slices.DeleteFunc(references, func(reference *backupsv1alpha1.Backup) bool {
 		_, isDeleted := backupsv1alpha1.DeletedOf(reference)
-		return isDeleted
+		return isDeleted || backupstrategy.KindOf(reference).IsSafety()
 	})
 	if len(references) == 0 {
 		return nil, nil

@@ -244,6 +244,11 @@ func (r *Reconciler) observeWindow(ctx context.Context, job *backupsv1alpha1.Bac
 	if !o.state.Job.FromPlan {
 		return nil
 	}
+	if start, followsRestore := retentionpolicy.StartOfRestoredRun(job.Name, job.Spec.PlanRef.Name); followsRestore {
+		o.state.Job.NotBefore = start
+		o.state.Job.FollowsRestore = true
+		return nil
+	}
 	// The job that takes a base is not a scheduled run, so it does not wait for the window.
 	if retentionpolicy.IsBaseName(job.Name) {
 		return nil

@@ -56,6 +56,8 @@ type JobFacts struct {
 	FromPlan bool
 	// NotBefore is the job's start time within schedule.window. Zero means immediately.
 	NotBefore time.Time
+	// FollowsRestore means that a restore has requested the run.
+	FollowsRestore bool
 	// Blocker is what the job last waited for: the reason and message of its Ready condition.
 	Blocker string
 }

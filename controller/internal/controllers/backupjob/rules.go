@@ -129,6 +129,10 @@ func releaseSnapshot(s Observed) Decision {
 }
 
 func awaitWindow(s Observed) Decision {
+	if s.Job.FollowsRestore {
+		return decide.Wait(s.Job.NotBefore.Sub(s.Now), backupsv1alpha1.ReasonWaitingForWindow,
+			"the runs that follow restores are limited to one in each interval: this one starts at %s", text.Time(s.Job.NotBefore))
+	}
 	return decide.Wait(s.Job.NotBefore.Sub(s.Now), backupsv1alpha1.ReasonWaitingForWindow,
 		"scheduled runs are spread over a window: this one starts at %s", text.Time(s.Job.NotBefore))
 }

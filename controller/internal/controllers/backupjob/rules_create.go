@@ -206,6 +206,7 @@ func (rc *reconcileContext) createSnapshot(ctx context.Context) error {
 		return err
 	}
 	facts.Lineage = lineage.OfCluster(o.rawCluster)
+	facts.AfterRestoreOf = rc.job.Annotations[backupsv1alpha1.MetadataAfterRestoreOf]
 
 	key := snapshotKey(rc.job, o)
 	if err := rc.reserveSlot(ctx, key, &o.state); err != nil {

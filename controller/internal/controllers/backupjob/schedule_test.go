@@ -139,3 +139,19 @@ func TestScheduledRunSucceedsWhileScaledToZero(t *testing.T) {
 	}
 	require.NoError(t, client.IgnoreNotFound(s.Delete(t.Context(), j)))
 }
+
+func TestARunAfterARestoreWaitsForItsInterval(t *testing.T) {
+	s := newFixture(t)
+	scheduled := s.scheduledJob("daily", "0 2 * * *")
+	start := scheduled.CreationTimestamp.Add(time.Hour).Truncate(time.Minute)
+	j := &backupsv1alpha1.BackupJob{Namespace: s.namespace, Name: fmt.Sprintf("daily-%d-shared-restored-base", start.Unix()/60)}
+	j.Spec = scheduled.Spec
+	s.create(j)
+
+	s.now = start.Add(-time.Second)
+	require.Equal(t, time.Second, s.reconcile(j).RequeueAfter)
+	require.Equal(t, backupsv1alpha1.ReasonWaitingForWindow, s.ready(j).Reason)
+	s.now = start
+	s.reconcile(j)
+	require.NotNil(t, j.Status.StartedAt)
+}

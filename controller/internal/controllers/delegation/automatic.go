@@ -168,7 +168,7 @@ func (c *Controllers) deleteOldAutomaticReferences(
 }
 
 // oldAutomaticReferences returns the automatic references that are not kept. Each lineage keeps keptAutomatic of them,
-// and prefers the newest that can be restored.
+// and prefers the newest good states.
 func oldAutomaticReferences(sources assessment.Sources, references []cachedReference) []cachedReference {
 	var automatic []cachedReference
 	for _, reference := range references {
@@ -177,7 +177,7 @@ func oldAutomaticReferences(sources assessment.Sources, references []cachedRefer
 		}
 	}
 	slices.SortFunc(automatic, func(a, b cachedReference) int {
-		newestFirst := sources.RestorableAt(sourceUID(&b)).Compare(sources.RestorableAt(sourceUID(&a)))
+		newestFirst := sources.GoodAt(sourceUID(&b)).Compare(sources.GoodAt(sourceUID(&a)))
 		return cmp.Or(newestFirst, cmp.Compare(b.Name, a.Name))
 	})
 

@@ -7,7 +7,9 @@ import (
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
@@ -93,7 +95,18 @@ func TestTheSafetyBackupArrivesWithoutTheJob(t *testing.T) {
 
 	f.endWriting()
 	f.requireNoRestoreJob()
-	require.NotEmpty(t, f.safetyReference())
+	reference := &backupsv1alpha1.Backup{}
+	key := client.ObjectKey{Namespace: "child", Name: f.safetyReference()}
+	require.NoError(t, f.Get(t.Context(), key, reference))
+	require.Equal(t, backupstrategy.SafetyReference, backupstrategy.KindOf(reference))
+
+	t.Log("a stored reference that does not say so gets the annotation")
+	reference.Annotations = nil
+	require.NoError(t, f.Update(t.Context(), reference))
+	_, err := f.reconcileReferences(t.Context(), reconcile.Request{Namespace: "parent"})
+	require.NoError(t, err)
+	require.NoError(t, f.Get(t.Context(), key, reference))
+	require.Equal(t, "(unknown)", reference.Annotations["cozy-etcd.io/safety-for"])
 }
 
 func TestTheApplicationGetsTheNewestSafetyBackupThatStays(t *testing.T) {

@@ -52,6 +52,7 @@ func newFixture(t *testing.T) *fixture {
 	scheme := api.NewScheme()
 	tracker := clienttesting.NewObjectTracker(scheme, serializer.NewCodecFactory(scheme).UniversalDecoder()) // managed fields are slow
 	c := fake.NewClientBuilder().WithScheme(scheme).WithObjectTracker(tracker).WithInterceptorFuncs(interceptor.Funcs{Create: f.stamp}).
+		WithIndex(&backupsv1alpha1.Backup{}, bySourceNamespace, sourceNamespace).
 		WithStatusSubresource(&backupsv1alpha1.BackupJob{}, &backupsv1alpha1.RestoreJob{}).Build()
 	f.Controllers = &Controllers{Common: depstest.New(c, &events.FakeRecorder{}, func() time.Time { return f.now })}
 	f.apply(`{apiVersion: v1, kind: Namespace, metadata: {name: child, labels: {namespace.cozystack.io/etcd: parent}}}`,

@@ -61,6 +61,7 @@ var (
 	sourceUID       = reference.SourceUID
 	controlPlaneOf  = reference.ControlPlaneOf
 	setVerification = reference.SetVerification
+	setSafetyFor    = reference.SetSafetyFor
 )
 
 // removeOwners lets references from before they outlived their application do so too.
@@ -110,28 +111,32 @@ func (c *Controllers) reconcileReferences(ctx context.Context, req reconcile.Req
 		return reconcile.Result{}, err
 	}
 	levels := map[types.UID]string{}
+	isSafety := map[types.UID]bool{}
 	for i := range sources {
 		levels[sources[i].UID] = backupsv1alpha1.VerificationOf(&sources[i]).Level
+		isSafety[sources[i].UID] = sources[i].Labels[backupsv1alpha1.LabelRestoreJobName] != ""
 	}
 
 	var errs []error
 	for i := range references {
 		reference := &references[i]
 		level, sourceExists := levels[sourceUID(reference)]
+		// A stored reference may not say that it is to a safety snapshot.
+		lacksSafety := isSafety[sourceUID(reference)] && reference.Annotations[backupsv1alpha1.AnnotationSafetyFor] == ""
 		// A reference that is marked for deletion is deleted alone. The mark is never passed on to the source.
 		// Package identities marks those of a deleted application, once it no longer needs them to find its identity.
 		_, ofDeleted := backupsv1alpha1.DeletedOf(reference)
 		if !sourceExists && !ofDeleted || backupsv1alpha1.ToRemove(reference) {
 			errs = append(errs, c.deleteReference(ctx, reference))
-		} else if sourceExists && level != reference.Labels[backupsv1alpha1.LabelSourceVerification] {
-			errs = append(errs, c.updateVerification(ctx, reference, level))
+		} else if sourceExists && level != reference.Labels[backupsv1alpha1.LabelSourceVerification] || lacksSafety {
+			errs = append(errs, c.updateReference(ctx, reference, level, lacksSafety))
 		}
 	}
 	return reconcile.Result{}, errors.Join(errs...)
 }
 
-// updateVerification stores the verification level of a reference's source in the reference.
-func (c *Controllers) updateVerification(ctx context.Context, cached client.Object, level string) error {
+// updateReference stores in a reference the verification level of its source, and that the source is a safety snapshot.
+func (c *Controllers) updateReference(ctx context.Context, cached client.Object, level string, toSafety bool) error {
 	reference, err := c.readReference(ctx, cached)
 	if err != nil {
 		return err
@@ -142,6 +147,9 @@ func (c *Controllers) updateVerification(ctx context.Context, cached client.Obje
 
 	before := reference.DeepCopy()
 	setVerification(reference, level)
+	if toSafety {
+		setSafetyFor(reference, backupsv1alpha1.UnknownRestoreJob)
+	}
 	_, err = status.Patch(ctx, status.WithoutSubresource(c), before, reference)
 	return err
 }

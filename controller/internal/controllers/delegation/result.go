@@ -171,6 +171,7 @@ func (rc *restoreContext) copyBackups(ctx context.Context, app application) erro
 		return nil
 	}
 	reference := newReference(app, safety)
+	setSafetyFor(reference, rc.job.Name)
 	if err := rc.Create(ctx, reference); client.IgnoreAlreadyExists(err) != nil {
 		return err
 	}

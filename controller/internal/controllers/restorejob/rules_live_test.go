@@ -470,6 +470,15 @@ func liveCases() []decideCase {
 			rule: "RecordHistory", verb: statemachine.Do, action: "RecordHistory",
 		},
 		{
+			name: "the restored state is not the newest good one yet",
+			observed: with(writeFinished(), func(s *state.Observed) {
+				running(s)
+				s.Checkpoint.DowntimeSeconds = 9
+				s.Checkpoint.NewestStatePending = true
+			}),
+			rule: "RecordNewestState", verb: statemachine.Do, action: "RecordNewestState",
+		},
+		{
 			name: "the safety Backup does not show the success yet",
 			observed: with(writeFinished(), func(s *state.Observed) {
 				running(s)

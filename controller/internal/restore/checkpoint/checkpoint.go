@@ -172,6 +172,8 @@ type Checkpoint struct {
 	// Outcome is set once the result of the restore is decided.
 	Outcome *Outcome `json:"outcome,omitempty"`
 
+	// NewestStatePending is set with a successful Outcome, until the restored state has been made the newest good one.
+	NewestStatePending bool `json:"newestStatePending,omitempty"`
 	// UninstallLeftovers describes the objects that remained when the wait for an uninstall timed out.
 	UninstallLeftovers string `json:"left,omitempty"`
 	// CleanupOnly means that the checkpoint is only needed to delete its staged snapshots. It is deleted after them.

@@ -42,6 +42,7 @@ var KeepCheckpointRules = []Rule{
 // ResultRules write the outcome to the status.
 var ResultRules = []Rule{
 	{Name: "TargetLost", When: func(s state.Observed) bool { return s.Target.Lost != "" }, Then: decideTargetLost},
+	{Name: "RecordNewestState", When: needsNewestState, Then: decideRecordNewestState},
 	{
 		Name: "ControlPlaneNotReady",
 		When: func(s state.Observed) bool { return s.Checkpoint.Outcome.Succeeded && len(unreadyControlPlanes(s)) > 0 },
@@ -101,6 +102,7 @@ func (rc *Context) SaveOutcome(ctx context.Context, outcome state.Outcome) error
 	rc.Background.Stop(rc.Job.UID)
 	if outcome.Succeeded {
 		rc.warnAboutStoppedClusters(ctx)
+		rc.Checkpoint.NewestStatePending = rc.replacesGoodState()
 	}
 	outcome.At = metav1.NewTime(rc.Now())
 	rc.Checkpoint.Outcome = &outcome

@@ -77,7 +77,7 @@ func (rc *Context) newestStateOfLineage(ctx context.Context) (changelogstate.Sto
 		if !ofLineage || !deletionmark.IsUsable(backup) {
 			continue
 		}
-		states = append(states, goodstate.OfBackup(backup))
+		states = append(states, goodstate.OfEtcd(backup))
 		if base, usable := changelogstate.SnapshotOf(backup); usable {
 			bases = append(bases, base)
 		}
