@@ -62,7 +62,7 @@ func TestAnImportedFileRestoresItsControlPlaneOnlyWhereItIsNamed(t *testing.T) {
 		t.Logf("%s", output)
 		require.NoError(t, err)
 		printed := regexp.MustCompile(`cozy-etcd (restore (\S+).*) -n file`).FindStringSubmatch(string(output))
-		require.Contains(t, string(output), "bkp/"+printed[2]+" cozy-etcd.io/remove=true")
+		require.Contains(t, string(output), "backups.backups.cozystack.io/"+printed[2]+" cozy-etcd.io/remove=true")
 		return printed[2], printed[1] + " --yes"
 	}
 	for _, prefix := range []string{"/file_kube/", "/file_next/"} {

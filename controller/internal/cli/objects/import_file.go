@@ -95,7 +95,7 @@ func (f *fileImport) run(ctx context.Context, env *command.Env, options *importe
 
 	hints := hint.NewScope(env.Flags, namespace)
 	name := upload.Backup.Name
-	remove := hints.Kubectl("annotate", "--overwrite", "bkp/"+name, backupsv1alpha1.AnnotationRemove+"=true")
+	remove := hints.Kubectl("annotate", "--overwrite", command.BackupResource+"/"+name, backupsv1alpha1.AnnotationRemove+"=true")
 	if !options.DryRun {
 		err = runUpload(ctx, c, options, upload)
 	}

@@ -10,6 +10,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 )
@@ -38,7 +39,7 @@ func (w *walker) describeBackup(f *Finding, backup *backupsv1alpha1.Backup) {
 	case backupsv1alpha1.ToRemove(backup):
 		f.addDetail("It is marked for deletion, so no restore can use it.")
 		f.advise("To keep it and restore it, pin it:",
-			w.Hints.Kubectl("annotate", "--overwrite", "bkp/"+backup.Name, backupsv1alpha1.AnnotationRemove+"=false"))
+			w.annotateBackup(backup.Name, backupsv1alpha1.AnnotationRemove+"=false"))
 	case backup.Status.Phase == "":
 		f.advise("The Backup has no status, so its snapshot is unknown. "+
 			"Delete it, and import it again with 'kubectl cozy-etcd import'.", "")
@@ -70,7 +71,7 @@ func (w *walker) describeVerification(f *Finding, backup *backupsv1alpha1.Backup
 			continue
 		}
 		f.setRetry("The controller verifies the Backup again later. An administrator can request that now:",
-			w.Hints.Kubectl("annotate", "--overwrite", "bkp/"+backup.Name, backupsv1alpha1.AnnotationNextVerification+"=now"))
+			w.annotateBackup(backup.Name, backupsv1alpha1.AnnotationNextVerification+"=now"))
 	}
 }
 
@@ -162,4 +163,9 @@ func lastFailedRequestOf(etcd *gitopsv1alpha1.Etcd) kinds.Ref {
 		}
 	}
 	return kinds.Ref{}
+}
+
+// annotateBackup returns the command that sets an annotation, given as NAME=VALUE.
+func (w *walker) annotateBackup(name, annotation string) string {
+	return w.Hints.Kubectl("annotate", "--overwrite", command.BackupResource+"/"+name, annotation)
 }

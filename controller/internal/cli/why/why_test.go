@@ -397,7 +397,7 @@ func TestCausesAndRemedies(t *testing.T) {
 			}},
 			arg:   "backup/b",
 			chain: "Backup/b",
-			has:   []string{"annotate --overwrite bkp/b cozy-etcd.io/remove=false"},
+			has:   []string{"annotate --overwrite backups.backups.cozystack.io/b cozy-etcd.io/remove=false"},
 		},
 		"a damaged Backup": {
 			scene: scene{objects: []string{

@@ -123,7 +123,7 @@ func (rc *reconcileContext) locate(ctx context.Context) error {
 	}
 	if _, err := rc.Sources.Source(ctx, rc.successor); err != nil {
 		return fmt.Errorf("the newer Backup %q cannot be restored. To restore this one, first run "+
-			"\"kubectl -n %s annotate --overwrite bkp/%s %s=false\". Cause: %w",
+			"\"kubectl -n %s annotate --overwrite backups.backups.cozystack.io/%s %s=false\". Cause: %w",
 			rc.successor.Name, rc.backup.Namespace, rc.backup.Name, backupsv1alpha1.AnnotationRemove, err)
 	}
 	return nil

@@ -132,7 +132,7 @@ func TestTheRefusalOfAMarkedBackupNamesThePin(t *testing.T) {
 	require.NoError(t, f.admin.Update(t.Context(), backup))
 
 	message := f.requireRefused("marked", backupsv1alpha1.ReasonBackupNotReady)
-	require.Contains(t, message, "kubectl -n "+f.ns+" annotate --overwrite bkp/good cozy-etcd.io/remove=false")
+	require.Contains(t, message, "kubectl -n "+f.ns+" annotate --overwrite backups.backups.cozystack.io/good cozy-etcd.io/remove=false")
 
 	backup.Annotations[backupsv1alpha1.AnnotationRemove] = "false"
 	require.NoError(t, f.admin.Update(t.Context(), backup))

@@ -58,7 +58,7 @@ var ValidateRules = []Rule{
 		Then: func(s state.Observed) Decision {
 			return Decide.Fail(backupsv1alpha1.ReasonBackupNotReady,
 				"Backup %q is being deleted, or is marked for deletion. To restore a marked Backup, first pin it: "+
-					"kubectl -n %s annotate --overwrite bkp/%s %s=false",
+					"kubectl -n %s annotate --overwrite backups.backups.cozystack.io/%s %s=false",
 				s.Request.BackupName, s.Lock.Namespace, s.Request.BackupName, backupsv1alpha1.AnnotationRemove)
 		},
 	},
