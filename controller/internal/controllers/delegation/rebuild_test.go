@@ -17,6 +17,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/identity"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -222,6 +223,25 @@ func TestAFailedRebuildStaysStoppedAndTheNextJobContinues(t *testing.T) {
 	f.requireBack(f.rebuild("second", `{}`))
 }
 
+func TestARebuildContinuesFromTheStoredMarksOfFormat17(t *testing.T) {
+	f := newDeletedShop(t)
+	for _, saved := range shopIdentity("old").Secrets {
+		secret := &corev1.Secret{Namespace: shopNamespace, Name: saved.Name, Data: saved.Data}
+		require.NoError(t, f.store.Create(t.Context(), secret))
+	}
+	f.apply(`{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {namespace: tenant-a, name: kubernetes-shop,
+		annotations: {apps.cozystack.io-cozy-etcd.io/rebuilding: "true"}}, spec: {values: {controlPlane: {replicas: 0}, version: v1.35}}}`)
+	f.settle()
+	controlPlane := f.controlPlane()
+	controlPlane.Annotations = map[string]string{"cozy-etcd.io/awaits-data-of": "old"}
+	require.NoError(t, f.store.Update(t.Context(), controlPlane))
+	held, err := kamaji.Scaler{Reader: f.Uncached}.Get(t.Context(), shopKey.String())
+	require.NoError(t, err)
+	require.True(t, held.AwaitsData())
+
+	f.requireBack(f.rebuild("back", `{}`))
+}
+
 func TestOnlyTheFirstOfTwoRebuildsGoesWithoutASafetySnapshot(t *testing.T) {
 	f := newDeletedShop(t)
 	f.run(f.request("first", "nightly", `{}`), f.request("second", "nightly", `{}`))
@@ -369,18 +389,18 @@ func TestARefusedPoolFailsTheJobAfterTheDataAreBack(t *testing.T) {
 }
 
 func TestARebuildIsRefusedWhileOnlyCozystacksBackupHasTheDisks(t *testing.T) {
-	withTheirBackup := func(uid string) *deletedShop {
+	withTheirBackup := func(cluster string) *deletedShop {
 		f := newDeletedShop(t)
 		f.apply(`{`+group+`, kind: Backup, metadata: {namespace: tenant-a, name: theirs}, status: {phase: Ready},
 			spec: {applicationRef: {kind: Kubernetes, name: shop}, takenAt: "2026-03-01T02:00:00Z",
 			strategyRef: {apiGroup: strategy.backups.cozystack.io, kind: Kubernetes, name: default},
 			driverMetadata: {kubernetes.strategy.backups.cozystack.io/datavolumes: "pvc-1,pvc-2",
-			kubernetes.strategy.backups.cozystack.io/tenantcontrolplane-uid: `+uid+`}}}`,
+			kubernetes.strategy.backups.cozystack.io/`+cluster+`}}}`,
 			`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {namespace: tenant-a, name: pvc-1}}`)
 		return f
 	}
 
-	f := withTheirBackup("old")
+	f := withTheirBackup("tenantcontrolplane-uid: old")
 	refused := f.rebuild("back", `{"dryRun":true,"restoreTimeoutSeconds":"1h"}`)
 	f.requireEnded(refused, backupsv1alpha1.ReasonDisksMissing)
 	require.Regexp(t, `^1 disk .*"backupRef":\{"name":"theirs"\}.* `+
@@ -388,11 +408,14 @@ func TestARebuildIsRefusedWhileOnlyCozystacksBackupHasTheDisks(t *testing.T) {
 	f.requireNothingCreated()
 	f.requireBack(f.rebuild("without", `{"allowMissingDisks":true}`))
 
-	f = withTheirBackup("earlier")
+	f = withTheirBackup("tenantcontrolplane-uid: earlier")
 	require.NoError(t, identity.Write(t.Context(), f.store, shopIdentity("earlier")))
 	f.requireEnded(f.rebuild("same-ca", `{}`), backupsv1alpha1.ReasonDisksMissing)
 
-	f = withTheirBackup("of-a-namesake")
+	f = withTheirBackup("datastore-prefix: old")
+	f.requireEnded(f.rebuild("without-uid", `{}`), backupsv1alpha1.ReasonDisksMissing)
+
+	f = withTheirBackup("tenantcontrolplane-uid: of-a-namesake")
 	f.requireBack(f.rebuild("back", `{}`))
 }
 

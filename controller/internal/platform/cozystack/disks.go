@@ -1,6 +1,7 @@
 package cozystack
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -26,6 +27,7 @@ import (
 const (
 	metadataDisks           = "kubernetes.strategy.backups.cozystack.io/datavolumes"
 	metadataControlPlaneUID = "kubernetes.strategy.backups.cozystack.io/tenantcontrolplane-uid"
+	metadataSchema          = "kubernetes.strategy.backups.cozystack.io/datastore-prefix"
 )
 
 // DiskBackup is a Backup of Cozystack's Kubernetes strategy that has disks.
@@ -45,7 +47,8 @@ func DiskBackups(backups []backupsv1alpha1.Backup, application string) []DiskBac
 		ready := backup.Status.Phase == backupsv1alpha1.BackupReady && backup.DeletionTimestamp.IsZero()
 		disks := spec.DriverMetadata[metadataDisks]
 		if ofStrategy && ready && spec.ApplicationRef.Name == application && disks != "" {
-			uid := types.UID(spec.DriverMetadata[metadataControlPlaneUID])
+			// Older Backups have only the schema, which Kamaji names after the UID.
+			uid := types.UID(cmp.Or(spec.DriverMetadata[metadataControlPlaneUID], spec.DriverMetadata[metadataSchema]))
 			found = append(found, DiskBackup{Name: backup.Name, ControlPlaneUID: uid, Disks: strings.Split(disks, ",")})
 		}
 	}
