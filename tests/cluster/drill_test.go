@@ -25,7 +25,10 @@ import (
 func TestDrill(t *testing.T) {
 	c := connect(t)
 	c.needKamaji(t)
-	needMirror(t)
+	needMirrorStore(t)
+	if !c.serves(t, cozystackGroup, "Tenant") {
+		needSetting(t, "CREDENTIALS")
+	}
 	needPrograms(t, "jq")
 	switch setting("OPERATION", "") {
 	case "write":

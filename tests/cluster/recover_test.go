@@ -117,7 +117,14 @@ func TestNewPrefix(t *testing.T) {
 
 func needMirror(t *testing.T) {
 	t.Helper()
-	for _, name := range []string{"CREDENTIALS", "MIRROR_ENDPOINT", "MIRROR_BUCKET", "MIRROR_CA", "MIRROR_CREDENTIALS"} {
+	needSetting(t, "CREDENTIALS")
+	needMirrorStore(t)
+}
+
+// needMirrorStore is enough on Cozystack, where the controller provides the primary store's credentials.
+func needMirrorStore(t *testing.T) {
+	t.Helper()
+	for _, name := range []string{"MIRROR_ENDPOINT", "MIRROR_BUCKET", "MIRROR_CA", "MIRROR_CREDENTIALS"} {
 		if setting(name, "") == "" {
 			t.Skip("needs " + name)
 		}
