@@ -195,6 +195,23 @@ func TestADeletionThatThisClusterSawNeedsADecision(t *testing.T) {
 	})
 }
 
+func TestAnApplicationReturnsAsItWasWhenItsDeletionBegan(t *testing.T) {
+	withOwnEtcd(t, func(t *testing.T, c *fakeStandby) {
+		last := c.newest("a").planes[ownProd]
+		seen := &identity.Identity{
+			Namespace: "a", Application: "prod", UID: types.UID(last.uid), Deletion: &identity.Deletion{BeganAt: c.now().Add(time.Minute)},
+		}
+		c.add(&corev1.Namespace{Name: "a"})
+		require.NoError(t, identity.Write(t.Context(), c, seen))
+		c.write("a", ownProd) // Cozystack's hook deletes the claims.
+		c.remove("a", ownProd)
+
+		asked := c.mustRun(command.ExitFailed, recoverAllArgs)
+		c.mustRun(0, c.advised(asked, planning.BringBack))
+		require.Equal(t, last.data, c.holds(ownProd).data)
+	})
+}
+
 func TestASecondDisasterTakesTheLineageThatReceivedTheData(t *testing.T) {
 	for name, received := range map[string]bool{"restored": true, "recreated empty": false} {
 		t.Run(name, func(t *testing.T) {
@@ -281,6 +298,21 @@ func TestAnOwnEtcdWhoseCopiesEndEarlyNeedsADecision(t *testing.T) {
 	require.Contains(t, out.stderr.String(), "tenant-a/kubernetes-former: it may have been deleted on purpose")
 	require.Contains(t, out.stderr.String(), "--include-control-planes=tenant-a/kubernetes-former")
 	require.Len(t, p.rebuildJobs(), 1)
+}
+
+func TestADeletedTenantsChildrenWithEtcdsAreNamed(t *testing.T) {
+	p := newPlatform(t)
+	for _, namespace := range []string{"tenant-a-dev", "tenant-ab"} {
+		p.namespaces = []tenancy.Namespace{storedTenant(namespace, "", "{}")}
+		p.storeOwn(namespace, "web", 1)
+	}
+	out := &outcome{}
+	s := p.session(options{Full: true, DryRun: true}, "", out)
+	s.Inventory.Namespace = "tenant-a"
+
+	require.Equal(t, command.ExitNotFound, command.ExitCode(s.run(t.Context())))
+	require.Contains(t, out.stderr.String(), "repeat the command with -n tenant-a-dev")
+	require.NotContains(t, out.stderr.String(), "tenant-ab")
 }
 
 func TestIncludingOneApplicationLeavesARunningOneAlone(t *testing.T) {

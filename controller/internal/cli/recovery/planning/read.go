@@ -46,6 +46,7 @@ func (p *Planner) read(ctx context.Context) (findings, error) {
 		return finder.AllControlPlanes(ctx)
 	})
 
+	p.warnOfChildren(ctx)
 	etcds, err := p.findEtcds(ctx, snapshots)
 	if err != nil {
 		return findings{}, err
