@@ -71,10 +71,9 @@ spec:
       expression: >-
         variables.isIdentity ? 'identity'
         : variables.isClusterKey ? 'clusterKey'
-        : !variables.inOwnNamespace && !variables.isGrantedSecret ? 'foreign'
         : variables.name == 'cozy-backups-creds' ? 'sharedCredentials'
         : variables.name == 'cozy-etcd-bucket-creds' ? 'dedicatedCredentials'
-        : !variables.inOwnNamespace ? 'anyField'
+        : !variables.inOwnNamespace ? (variables.isGrantedSecret ? 'anyField' : 'foreign')
         : variables.name.startsWith('restore-') || variables.name == 'cozy-etcd-change-log-key' ? 'ownSecret'
         : request.operation == 'UPDATE' ? 'rootPassword'
         : 'foreign'
@@ -215,6 +214,11 @@ spec:
         string(oldObject.metadata.?annotations[?'cozy-etcd.io/prior-reclaim-policy'].orValue('Retain'))]
   validations:
     - expression: variables.target != 'foreign'
+      reason: Forbidden
+      message: this object is not one that cozy-etcd writes
+    # The target of these two must not depend on the grant, because a messageExpression cannot use the authorizer.
+    - expression: >-
+        !(variables.target in ['sharedCredentials', 'dedicatedCredentials']) || variables.inOwnNamespace || variables.isGrantedSecret
       reason: Forbidden
       message: this object is not one that cozy-etcd writes
     - expression: variables.target in ['foreign', 'anyField'] || variables.deletes || size(variables.refused) == 0
