@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
@@ -67,10 +69,21 @@ func (i *ownEtcdIncident) replacement(member, heading string) (*shell, runbook) 
 	}
 }
 
+// lacksMember asks etcd, because the Pod of a removed member stays for as long as its node is down.
 func (tn *tenant) lacksMember(ctx context.Context, member string) error {
 	pods, err := tn.memberPods(ctx)
-	exists := slices.ContainsFunc(pods, func(pod corev1.Pod) bool { return pod.Name == member })
-	return errors.Join(err, unless(!exists, "%s is still a member", member))
+	other := slices.IndexFunc(pods, func(pod corev1.Pod) bool { return pod.Name != member && pod.Status.Phase == corev1.PodRunning })
+	if other < 0 {
+		return errors.Join(err, errors.New("no other member runs"))
+	}
+	return tn.onMember(ctx, pods[other].Name, func(etcd *clientv3.Client) error {
+		list, err := etcd.MemberList(ctx)
+		if err != nil {
+			return err
+		}
+		exists := slices.ContainsFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name == member })
+		return unless(!exists, "%s is still a member", member)
+	})
 }
 
 func (i *ownEtcdIncident) replaceCorruptMember() {
