@@ -43,7 +43,9 @@ type ownApplication struct {
 	plane controlPlane
 }
 
-func newOwnApplication(root *tenant) ownApplication { return newOwnApplicationOf(root, ownEtcdTenant, 3) }
+func newOwnApplication(root *tenant) ownApplication {
+	return newOwnApplicationOf(root, ownEtcdTenant, 3)
+}
 
 // newOwnApplicationOf creates whatever is missing in a Tenant, and waits until the application is protected.
 func newOwnApplicationOf(root *tenant, tenantName string, members int) ownApplication {

@@ -148,10 +148,10 @@ func testReplaceWithADeletedControlPlane(t *testing.T) {
 // The only member cannot start, but its volume has the data of a control plane that is newer than the Backup.
 func testReplaceWithoutAQuorum(t *testing.T) {
 	owner := installForNeighbors(t)
-	owner.put("note", "in the Backup")
+	older := owner.createStoppedControlPlane("older")
 	backup := owner.completedBackup()
 	newer := owner.createStoppedControlPlane("newer")
-	owner.put("note", "changed")
+	owner.put(older, `{"metadata":{"uid":"changed"}}`)
 	owner.put("last", "") // A member stores the commit index with the next entry, so only this write may be lost.
 	strand := func() (member string) {
 		member = owner.members()[0].Name
@@ -166,7 +166,7 @@ func testReplaceWithoutAQuorum(t *testing.T) {
 	shell.paste(quotedAfter(t, refusal, "To keep"))
 	owner.awaitHealthy()
 	owner.runQuoted(refusal, "To restore the rest")
-	require.Equal(t, "in the Backup", owner.get("note"))
+	require.Contains(t, owner.get(older), "older")
 	require.Contains(t, owner.get(newer), "newer")
 
 	strand()

@@ -48,6 +48,7 @@ func TestOnlyAWholeStateCounts(t *testing.T) {
 
 		tn.deleteCozyApp("Kubernetes", "prod")
 		plane = tn.createCozyApplication("prod", 1)
+		require.NotEqual(t, string(schema), plane.schema())
 		if plane.requireNoRemainsAccepted(base, schema, note) {
 			refused++
 		}
