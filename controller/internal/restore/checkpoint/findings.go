@@ -43,8 +43,8 @@ type Findings struct {
 	MoreRoots bool     `json:"moreTenants,omitempty"`
 	// OtherRoots are the Roots that do not hold a Kubernetes cluster.
 	OtherRoots []string `json:"otherRoots,omitempty"`
-	// NotWholeRoots are the Roots that have a whole control plane in the running etcd, but not in the snapshot. Only the
-	// method Replace sets them.
+	// NotWholeRoots are the Roots that have a whole control plane in the running etcd, but not in the snapshot. If etcd
+	// cannot be read, the Backup's record stands in for it. The restore of a single prefix sets none.
 	NotWholeRoots []string `json:"notWholeRoots,omitempty"`
 	// RootlessKeys is true if the snapshot may have keys below no root.
 	RootlessKeys bool `json:"rootlessKeys,omitempty"`
@@ -107,6 +107,7 @@ type OriginControlPlane struct {
 	DataStore    string                `json:"dataStore,omitempty"`
 	Version      string                `json:"version,omitempty"`
 	HalfRestored bool                  `json:"halfRestored,omitempty"`
+	NotWhole     bool                  `json:"notWhole,omitempty"`
 }
 
 // Identity returns who the control plane was.

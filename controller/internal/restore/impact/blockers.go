@@ -132,6 +132,9 @@ func (s Survey) findSkippedPrefixes() []string {
 			prefixes = append(prefixes, plane.root.Prefix())
 		}
 	}
+	for _, root := range s.findings.NotWholeRoots {
+		prefixes = append(prefixes, backupstrategy.Schema(root).Prefix())
+	}
 	slices.Sort(prefixes)
 	return slices.Compact(prefixes)
 }
@@ -150,7 +153,24 @@ func (s Survey) skipWarnings() []string {
 			warnings = append(warnings, "not restored, because "+b.describe(skipped))
 		}
 	}
+	if refusal := s.checkWhole(); refusal != nil {
+		warnings = append(warnings, "not restored, because "+refusal.Message)
+	}
 	return warnings
+}
+
+// checkWhole says which roots a live restore skips because the snapshot has no whole control plane there. That is no
+// blocker, because an API server that Kamaji does not run has such a root too.
+func (s Survey) checkWhole() *checkpoint.Refusal {
+	if !s.cp.Live() || len(s.findings.NotWholeRoots) == 0 {
+		return nil
+	}
+	var names report.Names
+	for _, root := range s.findings.NotWholeRoots {
+		names.Add(s.NameOf(backupstrategy.Schema(root)))
+	}
+	return refuse(backupsv1alpha1.ReasonPrefixNotFound,
+		"the Backup has no whole state of %s. Choose a Backup or a time at which it was running", names.Join(maxMessageNames))
 }
 
 // Writes reports whether the restore writes the snapshot's keys below a root.

@@ -34,7 +34,7 @@ func (s Survey) Refusal() *checkpoint.Refusal {
 		return s.checkNewPrefix()
 	}
 
-	if refusal := cmp.Or(s.checkOrigin(), s.checkNewPrefix()); refusal != nil {
+	if refusal := cmp.Or(s.checkOrigin(), s.checkNewPrefix(), s.checkWhole()); refusal != nil {
 		return refusal
 	}
 	for _, b := range liveBlockers {

@@ -3,10 +3,13 @@ package keysync
 import (
 	"context"
 	"iter"
+	"slices"
+	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -22,9 +25,6 @@ func (s *Syncer) checkRemains(ctx context.Context, ofControlPlane bool) (*checkp
 		prefixes = s.controlPlanes
 	}
 
-	live := func(from, to []byte) iter.Seq2[keyspace.Entry, error] {
-		return readEtcd(ctx, s.space, span{from: from, to: to})
-	}
 	for _, prefix := range prefixes {
 		if life.IsWholeIn(s.snapshot, prefix) {
 			continue
@@ -32,7 +32,7 @@ func (s *Syncer) checkRemains(ctx context.Context, ofControlPlane bool) (*checkp
 		if ofControlPlane {
 			return refuseRemains(prefix), nil
 		}
-		liveIsWhole, err := life.IsWhole(live, prefix)
+		liveIsWhole, err := isWholeLive(ctx, s.space, prefix)
 		if err != nil {
 			return nil, err
 		}
@@ -41,6 +41,38 @@ func (s *Syncer) checkRemains(ctx context.Context, ofControlPlane bool) (*checkp
 		}
 	}
 	return nil, nil
+}
+
+// skipNotWhole makes a restore of all control planes skip those that checkRemains would refuse, so that one control plane
+// does not keep the others from their data. It returns their roots.
+func (s *Syncer) skipNotWhole(ctx context.Context, space etcd.KeySpace) (roots []string, _ error) {
+	if !s.allPrefixes {
+		return nil, nil
+	}
+	var skipped []string
+	for _, prefix := range s.controlPlanes {
+		if life.IsWholeIn(s.snapshot, prefix) {
+			continue
+		}
+		liveIsWhole, err := isWholeLive(ctx, space, prefix)
+		if err != nil {
+			return nil, err
+		}
+		if liveIsWhole {
+			skipped = append(skipped, prefix)
+			roots = append(roots, strings.Trim(prefix, "/"))
+		}
+	}
+	s.skippedPrefixes = slices.Concat(s.skippedPrefixes, skipped)
+	s.controlPlanes = slices.DeleteFunc(s.controlPlanes, func(prefix string) bool { return slices.Contains(skipped, prefix) })
+	return roots, nil
+}
+
+func isWholeLive(ctx context.Context, space etcd.KeySpace, prefix string) (bool, error) {
+	list := func(from, to []byte) iter.Seq2[keyspace.Entry, error] {
+		return readEtcd(ctx, space, span{from: from, to: to})
+	}
+	return life.IsWhole(list, prefix)
 }
 
 func refuseRemains(prefix string) *checkpoint.Refusal {

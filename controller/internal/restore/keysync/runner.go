@@ -118,6 +118,8 @@ type Preview struct {
 	Remainder checkpoint.Remainder
 	// Claims has the claim of each restored PersistentVolume, by volume. It is set only with MachinesGone.
 	Claims map[string]string
+	// NotWholeRoots are the roots that a restore of all control planes skips, because only the running etcd has them whole.
+	NotWholeRoots []string
 	// Member is the member that was queried.
 	Member string
 	// Revision is the highest revision that a member has reported.
@@ -136,11 +138,21 @@ func (r *Runner) Preview(ctx context.Context, req Request) (*Preview, error) {
 		if req.Restore.Sharing == worker.LeavesReads {
 			defer func() { s.view.leaveIdle() }()
 		}
-		err := c.retry(ctx, always, func(space etcd.KeySpace) (err error) {
+		var notWhole []string
+		err := c.retry(ctx, always, func(space etcd.KeySpace) error {
+			skipped, err := s.skipNotWhole(ctx, space)
+			if err != nil {
+				return err
+			}
+			notWhole = append(notWhole, skipped...)
 			preview, err = c.preview(ctx, space, opened, s)
 			return err
 		})
-		if err == nil && req.MachinesGone {
+		if err != nil {
+			return err
+		}
+		preview.NotWholeRoots = notWhole
+		if req.MachinesGone {
 			preview.Claims, err = s.claimsByVolume()
 		}
 		return err

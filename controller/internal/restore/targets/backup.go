@@ -53,6 +53,7 @@ func originOf(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured
 				DataStore:    controlPlane.DataStore,
 				Version:      controlPlane.KubernetesVersion,
 				HalfRestored: controlPlane.HalfRestored,
+				NotWhole:     controlPlane.NotWhole,
 			})
 		}
 	}

@@ -51,6 +51,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		findings := report.NewFindings(preview.Facts, report.Live{Member: preview.Member, Revision: preview.Revision})
 		findings.Scope = &preview.Scope
 		findings.Remainder = preview.Remainder
+		findings.NotWholeRoots = preview.NotWholeRoots
 		// If the review fails, the step returns that error, and the findings are not saved.
 		reviewErr := reviewer.Review(ctx, preview.Facts, preview.Networks, findings)
 		refuseDeletedPredecessor(ctx, reviewer, findings)

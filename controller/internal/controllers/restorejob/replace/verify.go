@@ -69,6 +69,9 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 			deletedNames, machineNodes = pass.DeletedNames(), pass.MachineNodes
 			networks = keysync.NetworksOfRoots(ctx, snapshot, facts.Kubernetes)
 			listing.countRest(ctx, pass)
+			if listing.Live.Error != "" {
+				whole.assumeStarted(reviewer.Checkpoint.Origin)
+			}
 			notWhole = whole.notWholeIn(ctx, snapshot, facts)
 		}
 		verified, facts, err := rc.Artifacts.Examine(ctx, restore, source, login, review)

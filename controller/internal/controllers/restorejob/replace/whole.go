@@ -11,6 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // wholeRoots has the roots below which the running etcd has a whole control plane.
@@ -19,6 +20,16 @@ type wholeRoots map[string]bool
 func (w wholeRoots) observe(key []byte) {
 	if root := database.Root(key); root != "" && life.ProvesWhole(key[len(root)+len("//"):]) {
 		w[root] = true
+	}
+}
+
+// assumeStarted stands in for an etcd that cannot be read. A control plane that was not whole at the backup may have
+// started since, and the old volumes then have the only copy of its data.
+func (w wholeRoots) assumeStarted(origin checkpoint.Origin) {
+	for _, controlPlane := range origin.ControlPlanes {
+		if controlPlane.NotWhole {
+			w[string(controlPlane.Schema)] = true
+		}
 	}
 }
 
