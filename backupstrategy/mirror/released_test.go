@@ -147,6 +147,26 @@ func TestANewCopyHasTheSummaryOfAReleasedOne(t *testing.T) {
 	require.Equal(t, b.Objects[b.mirror.ManifestKey(b.Copy.Name)].Metadata[summary], info.Metadata[summary])
 }
 
+// Format 17 has added the control planes that are not whole. Do not update the literals.
+func TestTheSummaryOfACopyWithIncompleteControlPlanesStaysTheSame(t *testing.T) {
+	const controlPlanes = `[
+		{"namespace": "a", "name": "half", "uid": "1", "halfRestored": true},
+		{"namespace": "a", "name": "new", "uid": "2", "notWhole": true, "starting": true}
+	]`
+	b := loadReleasedBucket(t)
+	request := (&site{key: newKey(t)}).request(t, "newer", baseContent)
+	request.Backup = b.manifest
+	request.Backup.ControlPlanes = nil
+	require.NoError(t, json.Unmarshal([]byte(controlPlanes), &request.Backup.ControlPlanes))
+
+	stored, err := b.mirror.Write(t.Context(), request)
+	require.NoError(t, err)
+
+	info, err := b.memory.Head(t.Context(), b.mirror.ManifestKey(stored.Name))
+	require.NoError(t, err)
+	require.Equal(t, "352ca0be35b6744d+2a1d6638cc974e8b", info.Metadata["cozy-etcd-summary"])
+}
+
 func TestAReleasedChangeLogIsReadFromTheStoreAndTheMirror(t *testing.T) {
 	b := loadReleasedBucket(t)
 	keys, err := b.mirror.Keys(t.Context())
