@@ -37,9 +37,11 @@ var (
 	rootCAKey   = configMapKey("kube-system", "kube-root-ca.crt")
 )
 
-// adminRoleKey makes a control plane whole. The first write creates it, as an API server's start would. It never changes,
-// so the model leaves it out.
-const adminRoleKey = "clusterroles/cluster-admin"
+// adminRoleKey makes a control plane whole. It never changes, so the model leaves it out.
+const (
+	adminRoleKey = "clusterroles/cluster-admin"
+	adminRole    = `{"metadata":{"name":"cluster-admin","uid":"admin"}}`
+)
 
 // controlPlane is a TenantControlPlane, and a client that writes to its prefix as an API server would.
 type controlPlane struct {
@@ -128,7 +130,7 @@ func (c *controlPlane) write(ctx context.Context) {
 	if previous, found := from[sequenceKey]; found {
 		unchanged = clientv3.Compare(clientv3.Value(guard), "=", encode(sequenceKey, previous))
 	} else {
-		ops = append(ops, clientv3.OpPut(c.prefix()+adminRoleKey, `{"metadata":{"name":"cluster-admin","uid":"admin"}}`))
+		ops = append(ops, clientv3.OpPut(c.prefix()+adminRoleKey, adminRole))
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -222,8 +224,17 @@ spec:
   controlPlane: {service: {serviceType: ClusterIP}, deployment: {replicas: %[3]d}}
 `
 
+// writeAdminRole makes a control plane whole before any Backup lists it. It never becomes ready here, so no run would follow a Backup
+// that found it starting. After an error, the first write creates the key.
+func (c *controlPlane) writeAdminRole(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	_, _ = c.tenant.etcd.Load().Put(ctx, c.prefix()+adminRoleKey, adminRole)
+}
+
 // createControlPlane creates it unless it exists, and starts its client. Existing Secrets keep their keys.
 func (r *run) createControlPlane(c *controlPlane) {
+	c.writeAdminRole(r.ctx)
 	tcp := c.object()
 	began := time.Now()
 	text := fmt.Sprintf(controlPlaneManifest, c.tenant.Namespace, c.name, r.env.APIServers(), c.schema, c.tenant.dataStore)

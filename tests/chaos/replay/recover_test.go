@@ -81,6 +81,7 @@ func newRecovery(t *testing.T, p *harness.Platform) *recovery {
 
 	etcd := stage.Login(t, r.tenant)
 	require.NoError(t, harness.Write(ctx, etcd, "/registry", "good", 10))
+	require.NoError(t, harness.WriteAdminRole(ctx, etcd, "/registry"))
 	r.keys, err = harness.ReadKeys(ctx, etcd)
 	require.NoError(t, err)
 	_, err = r.tenant.Backup(ctx, "b")
