@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,6 +13,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
 // testOwnEtcdMembers repairs one own etcd of three members after each of several incidents.
@@ -116,21 +120,33 @@ func (i *ownEtcdIncident) replaceMemberOfDeletedClaim() {
 // awaitEndedPods pastes nothing, because the operator repairs that.
 func (i *ownEtcdIncident) awaitEndedPods() { endPods(&cell{tenant: i.tenant}) }
 
-// Cozystack's members must be on different nodes, so the new one joins only when the node is back.
+// Cozystack's members must be on different nodes. With three nodes, the request removes no member until that one is back.
 func (i *ownEtcdIncident) replaceMemberOfLostNode() {
 	needSetting(i.t, "STOP_NODE")
 	node := needSetting(i.t, "NODE")
 	pods := i.members()
 	lost := slices.IndexFunc(pods, func(pod corev1.Pod) bool { return pod.Spec.NodeName == node })
 	require.NotEqual(i.t, -1, lost, "node %s has no member", node)
+	member := pods[lost].Name
 
+	startNode := sync.OnceFunc(func() { switchNodes(i.t, i.cluster, false, node) })
+	i.t.Cleanup(startNode)
 	switchNodes(i.t, i.cluster, true, node)
-	func() {
-		defer switchNodes(i.t, i.cluster, false, node)
-		awaitMemberDown(&cell{tenant: i.tenant, member: pods[lost].Name})
-		i.newPlugin().mustRun("ops", "replace-member", pods[lost].Name, "--etcd="+i.etcdName(), "--wait=false")
-		eventually(i.t, "the member to be removed", func(ctx context.Context) error { return i.lacksMember(ctx, pods[lost].Name) })
-		require.Equal(i.t, keptValue, i.get(keptName))
-	}()
+	awaitMemberDown(&cell{tenant: i.tenant, member: member})
+
+	owner := i.newPlugin()
+	owner.mustRun("ops", "replace-member", member, "--etcd="+i.etcdName(), "--name=node-lost", "--wait=false")
+	eventually(i.t, "the request to ask for a node", func(ctx context.Context) error {
+		request := &opsv1alpha1.EtcdOpsRequest{}
+		err := i.Get(ctx, i.key("node-lost"), request)
+		message := request.Status.Message
+		return errors.Join(err, unless(strings.Contains(message, "could not be scheduled"), "%s", message))
+	})
+	require.ErrorContains(i.t, i.lacksMember(i.t.Context(), member), "is still a member")
+	require.Equal(i.t, keptValue, i.get(keptName))
+
+	startNode()
+	owner.mustRun("follow", "etcdopsrequest/node-lost")
+	require.NoError(i.t, i.lacksMember(i.t.Context(), member))
 	i.neighbor.awaitHealthy()
 }
