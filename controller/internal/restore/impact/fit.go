@@ -55,12 +55,19 @@ func (s Survey) acceptsOtherNetwork(plane controlPlane) bool {
 	if s.cp.Partial() || s.cp.Origin.SafetySnapshot {
 		return true
 	}
-	if s.getsDataOfAnother(plane) {
+	if s.getsDataOfAnother(plane) && !s.replacesBrokenEtcd() {
 		return false
 	}
 	// The job of a quorum recovery, or of the command recover, takes no options from the user.
 	takesOptions := s.cp.Live() || s.cp.Guards.Neighbors
 	return !takesOptions || s.isExplicitlyIncluded(plane)
+}
+
+// replacesBrokenEtcd reports whether the restore is a Replace of an etcd without a quorum. Kamaji cannot recreate a control
+// plane there, and a Replace cannot leave one out.
+func (s Survey) replacesBrokenEtcd() bool {
+	// The authentication setting is known only with a quorum.
+	return !s.cp.Live() && s.findings.LiveAuth == nil
 }
 
 func (s Survey) getsDataOfAnother(plane controlPlane) bool {
@@ -69,7 +76,7 @@ func (s Survey) getsDataOfAnother(plane controlPlane) bool {
 
 func (s Survey) refuseNetwork(plane controlPlane, conflicts string) *checkpoint.Refusal {
 	remedy := "Set that back, or restore only selected objects. To restore anyway, list it in spec.options.includeControlPlanes"
-	if s.getsDataOfAnother(plane) {
+	if s.getsDataOfAnother(plane) && !s.replacesBrokenEtcd() {
 		remedy = "Create the control plane again with what the data need, or restore only selected objects"
 	}
 	return refuse(backupsv1alpha1.ReasonNetworkMismatch,
