@@ -241,8 +241,11 @@ func (e *observedEtcd) jobGivesBaseSoon(job *backupsv1alpha1.BackupJob) bool {
 	case job.Status.Phase.Terminal():
 		return false
 	default:
-		// A scheduled run that has not started does not count, because it may wait for hours within schedule.window.
-		return job.Status.StartedAt != nil || retentionpolicy.IsBaseName(job.Name)
+		// A scheduled run that has not started does not count, because it may wait for hours within schedule.window. A run
+		// that follows a restore may wait as long for its interval.
+		start, followsRestore := retentionpolicy.StartOfRestoredRun(job.Name, job.Spec.PlanRef.Name)
+		awaitsInterval := followsRestore && e.now.Before(start)
+		return job.Status.StartedAt != nil || (retentionpolicy.IsBaseName(job.Name) && !awaitsInterval)
 	}
 }
 
