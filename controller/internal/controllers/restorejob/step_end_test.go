@@ -216,3 +216,37 @@ func TestTheUndoOfAFirstCompleteStateIsNoCommand(t *testing.T) {
 
 	require.Contains(t, job.Status.Message, "the control plane had no complete state before this restore")
 }
+
+func TestASafetySnapshotUndoesTheRestoreOfATypeWithItsDefinition(t *testing.T) {
+	t.Parallel()
+	r := newReviewFixture(t)
+	ns, _ := r.createKube("a", 0)
+	r.put(`{"metadata":{"uid":"1"}}`, adminRoleOf("a_kube"), "/a_kube/namespaces/shop")
+	r.backUp(nil, ns)
+	r.setMetadata(backupsv1alpha1.MetadataSafetyFor, "earlier")
+	const (
+		definition = "/a_kube/apiextensions.k8s.io/customresourcedefinitions/widgets.example.com"
+		widget     = "/a_kube/example.com/widgets/shop/a"
+	)
+	r.put(`{"metadata":{"uid":"2"}}`, definition, widget)
+
+	job, _ := r.restore(`"controlPlane":"kube","onlyResources":["crd","widgets.example.com"]`)
+
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+	require.NotContains(t, r.values(), definition)
+	require.NotContains(t, r.values(), widget)
+}
+
+func TestTheUndoOfAWholeEtcdLeavesOutAControlPlaneThatWasNotWhole(t *testing.T) {
+	t.Parallel()
+	r := newReviewFixture(t)
+	ns, _ := r.createKube("a", 0)
+	r.put("{}", adminRoleOf("a_kube"), "/a_kube/namespaces/default", "/a_kube/configmaps/kube-system/kube-root-ca.crt")
+	r.backUp(nil, ns)
+	_, err := r.keys.Delete(t.Context(), adminRoleOf("a_kube"))
+	require.NoError(t, err)
+
+	job, _ := r.restore(`"method":"Live"`)
+
+	require.Contains(t, job.Status.Message, "the control plane had no complete state before this restore")
+}

@@ -67,6 +67,8 @@ type Scope struct {
 	UnlistedNeeds int    `json:"moreNeeds,omitempty"`
 	// WasEmpty is true if the running etcd had no key in this scope before the restore.
 	WasEmpty bool `json:"wasEmpty,omitempty"`
+	// NewlyWhole are the prefixes that had no whole control plane before a restore of all control planes gave them one.
+	NewlyWhole []string `json:"newlyWhole,omitempty"`
 	// PauseOptional is true if the restore would also be accepted with pauseControlPlane set to false.
 	PauseOptional bool `json:"pauseOptional,omitempty"`
 	// Reason and Message are set if the restore is refused.

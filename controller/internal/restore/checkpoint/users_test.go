@@ -15,3 +15,9 @@ func TestAStoredCheckpointNamesItsControlPlanesAndTheirParts(t *testing.T) {
 	require.Equal(t, map[string]string{"a/prod": "1"}, cp.Findings.Users)
 	require.True(t, cp.Findings.HasWarning(CodePartOnly))
 }
+
+func TestAStoredCheckpointNamesThePrefixesThatHadNoWholeControlPlane(t *testing.T) {
+	var cp Checkpoint
+	require.NoError(t, json.Unmarshal([]byte(`{"findings":{"scope":{"newlyWhole":["/a_prod/"]}}}`), &cp))
+	require.Equal(t, []string{"/a_prod/"}, cp.Findings.Scope.NewlyWhole)
+}

@@ -3,6 +3,7 @@ package keysync
 import (
 	"bytes"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
@@ -32,6 +33,8 @@ type Diff struct {
 	// wasEmpty is true if the running etcd has no key that the restore compares, or gets a whole control plane where it
 	// has none.
 	wasEmpty bool
+	// newlyWhole are the prefixes that get a whole control plane and have none. Only a restore of all prefixes lists them.
+	newlyWhole []string
 	// encryptionKeys are the keys of the values to write. They are collected only for a partial restore.
 	encryptionKeys []database.EncryptionKey
 }
@@ -47,11 +50,11 @@ func (s *Syncer) Compare(ctx context.Context) (*Diff, error) {
 	diff := &Diff{wasEmpty: true}
 	s.missingUIDs = map[string]bool{}
 
-	var wasWhole, getsProof bool
+	wasWhole, getsProof := wholePrefixes{}, wholePrefixes{}
 	all := prefixSpan(s.prefix)
 	live := observing(s.liveEntries(ctx, all), func(key []byte) {
 		diff.wasEmpty = false
-		wasWhole = wasWhole || life.ProvesWhole(key[len(s.prefix):])
+		wasWhole.observe(s.splitKey(key))
 		s.noteRunningAPIServer(diff, key)
 	})
 	for change, err := range s.changes(s.snapshotEntries(all), live) {
@@ -61,10 +64,25 @@ func (s *Syncer) Compare(ctx context.Context) (*Diff, error) {
 		if err := s.addToDiff(diff, change); err != nil {
 			return nil, err
 		}
-		getsProof = getsProof || life.ProvesWhole(change.Key[len(s.prefix):])
+		getsProof.observe(s.splitKey(change.Key))
 	}
-	diff.wasEmpty = diff.wasEmpty || (getsProof && !wasWhole)
+
+	maps.DeleteFunc(getsProof, func(prefix string, _ bool) bool { return wasWhole[prefix] })
+	if s.allPrefixes {
+		diff.newlyWhole = slices.Sorted(maps.Keys(getsProof))
+	} else if len(getsProof) > 0 {
+		diff.wasEmpty = true
+	}
 	return diff, nil
+}
+
+// wholePrefixes has the prefixes below which a key proves a whole control plane.
+type wholePrefixes map[string]bool
+
+func (w wholePrefixes) observe(controlPlane, relativeKey []byte) {
+	if len(w) < maxRunning && life.ProvesWhole(relativeKey) {
+		w[string(clipKey(controlPlane))] = true
+	}
 }
 
 // noteRunningAPIServer adds a prefix to diff.Running if a live key is the lease of an API server, and the restore

@@ -78,6 +78,7 @@ func scopeOf(diff *Diff, l limits) checkpoint.Scope {
 		Unlisted: diff.Rest.Sum(),
 		WasEmpty: diff.wasEmpty,
 
+		NewlyWhole:   diff.newlyWhole,
 		DeletedNames: diff.deleted.names(),
 	}
 

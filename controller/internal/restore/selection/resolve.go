@@ -101,10 +101,17 @@ func (f *Filter) selectResources(snapshot kube.Snapshot, typeNames []string) (*c
 		return nil, err
 	}
 
+	// The restore that is undone may have created a type together with its CRD. Its undo then has the type's full name.
+	isDefinitions := func(typeName string) bool { return resources.BuiltIn(typeName) == kube.Definitions }
+	acceptsUndefinedTypes := f.acceptsEmptyTypes && slices.ContainsFunc(typeNames, isDefinitions)
+
 	for _, typeName := range typeNames {
 		candidates, err := f.resourcesNamed(typeName, maps.Keys(usages), snapshot)
 		if err != nil {
 			return nil, err
+		}
+		if len(candidates) == 0 && acceptsUndefinedTypes && isFullCustomName(typeName) {
+			candidates = []string{typeName}
 		}
 		if len(candidates) == 0 {
 			return refuseNotFound(resourceOption+"the snapshot has no type %q. %s",
@@ -125,6 +132,12 @@ func (f *Filter) selectResources(snapshot kube.Snapshot, typeNames []string) (*c
 		}
 	}
 	return f.findNeededNamespaces(snapshot)
+}
+
+// isFullCustomName reports whether a name has the form PLURAL.GROUP. The group of a CRD always has a dot.
+func isFullCustomName(typeName string) bool {
+	_, group, _ := strings.Cut(typeName, ".")
+	return strings.Contains(group, ".")
 }
 
 // resourceUsage says where a resource has objects in the snapshot.

@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
 const (
@@ -58,13 +59,21 @@ func (rc *Context) findUndo(ctx context.Context) *report.Undo {
 	}
 
 	undo := scopeOfUndo(cp)
-	if cp.AllControlPlanes() && !rc.restoredEveryControlPlane(ctx) {
-		// The previous state has the skipped control planes too, and its restore would rewind them.
+	newlyWhole := changesOf(cp).NewlyWhole
+	if cp.AllControlPlanes() && (len(newlyWhole) > 0 || !rc.restoredEveryControlPlane(ctx)) {
+		// The previous state has the skipped control planes too, and its restore would rewind them. It would be refused
+		// for one that was not whole.
 		undo.Scopes = nil
 		for _, controlPlane := range rc.ControlPlanes {
+			if slices.Contains(newlyWhole, controlPlane.Observed.Prefix) {
+				continue
+			}
 			flags, _ := joboptions.Fields{joboptions.ControlPlane: controlPlane.Observed.Name}.Flags()
 			undo.Scopes = append(undo.Scopes, flags...)
 		}
+	}
+	if len(undo.Scopes) == 0 && len(newlyWhole) > 0 {
+		return &report.Undo{Advice: adviceNewControlPlane}
 	}
 	if len(undo.Scopes) == 0 {
 		return &report.Undo{Advice: adviceNoControlPlane}
@@ -115,7 +124,7 @@ func scopeOfUndo(cp *checkpoint.Checkpoint) *report.Undo {
 		selection[joboptions.OnlyNamespaces] = cp.OnlyNamespaces
 	}
 	if len(cp.OnlyResources) > 0 {
-		selection[joboptions.OnlyResources] = cp.OnlyResources
+		selection[joboptions.OnlyResources] = typesOfUndo(cp)
 	}
 
 	// Flags can express all of these options.
@@ -123,6 +132,33 @@ func scopeOfUndo(cp *checkpoint.Checkpoint) *report.Undo {
 	undo.Scopes, _ = scope.Flags()
 	undo.Selection, _ = selection.Flags()
 	return undo
+}
+
+// changesOf returns what a live restore has changed. It is empty for a Replace.
+func changesOf(cp *checkpoint.Checkpoint) checkpoint.Scope {
+	if cp.Findings == nil || cp.Findings.Scope == nil {
+		return checkpoint.Scope{}
+	}
+	return *cp.Findings.Scope
+}
+
+// typesOfUndo returns the selected types. If the restore has created a CRD, the previous state cannot resolve that type's
+// other spellings, so the custom types that were written get their full names.
+func typesOfUndo(cp *checkpoint.Checkpoint) []string {
+	changes := changesOf(cp)
+	createsDefinition := func(g checkpoint.Group) bool { return g.Resource == kube.Definitions && g.Created > 0 }
+	if changes.Unlisted > 0 || !slices.ContainsFunc(changes.Groups, createsDefinition) {
+		return cp.OnlyResources
+	}
+
+	isCustom := func(name string) bool { return resources.BuiltIn(name) == "" }
+	types := slices.DeleteFunc(slices.Clone(cp.OnlyResources), isCustom)
+	for _, group := range changes.Groups {
+		if isCustom(group.Resource) && !slices.Contains(types, group.Resource) {
+			types = append(types, group.Resource)
+		}
+	}
+	return types
 }
 
 // restoredEveryControlPlane reports whether a live restore of all control planes is known to have skipped none.
@@ -137,21 +173,18 @@ func (rc *Context) restoredEveryControlPlane(ctx context.Context) bool {
 // createdItsSelection reports whether the previous state lacked a namespace that the restore has selected. A restore of
 // that state with the same selection would be refused.
 func createdItsSelection(cp *checkpoint.Checkpoint) bool {
-	if cp.Findings == nil || cp.Findings.Scope == nil {
-		return false
-	}
 	createsNamespace := func(g checkpoint.Group) bool { return g.Resource == kube.Namespaces && g.Created > 0 }
-	return len(cp.OnlyNamespaces) > 0 && slices.ContainsFunc(cp.Findings.Scope.Groups, createsNamespace)
+	return len(cp.OnlyNamespaces) > 0 && slices.ContainsFunc(changesOf(cp).Groups, createsNamespace)
 }
 
 // addedAcrossScopes reports whether the restore has added selected cluster-scoped objects together with those of some
 // namespaces. Only addOnly accepts such a selection, and an undo has to delete.
 func addedAcrossScopes(cp *checkpoint.Checkpoint) bool {
 	selectsBoth := len(cp.OnlyNamespaces) > 0 && len(cp.OnlyResources) > 0
-	if !cp.AddOnly || !selectsBoth || cp.Findings == nil || cp.Findings.Scope == nil {
+	if !cp.AddOnly || !selectsBoth {
 		return false
 	}
-	return slices.ContainsFunc(cp.Findings.Scope.Groups, func(g checkpoint.Group) bool {
+	return slices.ContainsFunc(changesOf(cp).Groups, func(g checkpoint.Group) bool {
 		followsNamespaces := g.Resource == kube.Volumes || g.Resource == kube.IPAddresses
 		return g.Namespace == "" && g.Created > 0 && !followsNamespaces
 	})
@@ -160,8 +193,7 @@ func addedAcrossScopes(cp *checkpoint.Checkpoint) bool {
 // createdItsPrefix reports whether the previous state had no key below the restored prefix, or no whole control plane.
 // A restore of that state would be refused.
 func createdItsPrefix(cp *checkpoint.Checkpoint) bool {
-	wasEmpty := cp.Findings != nil && cp.Findings.Scope != nil && cp.Findings.Scope.WasEmpty
-	return wasEmpty && !cp.Partial()
+	return changesOf(cp).WasEmpty && !cp.Partial()
 }
 
 // baseOfUndoRevision returns the Backup from which the change log reaches the revision before a live restore's first

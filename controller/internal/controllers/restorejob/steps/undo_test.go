@@ -42,6 +42,15 @@ func TestTheUndoHasTheScopeOfItsRestore(t *testing.T) {
 			changes: checkpoint.Scope{Created: 1},
 			want:    start + "--control-plane=a/prod --only-resource=cm -n a",
 		},
+		"a type with its new definition": {
+			options: prod(checkpoint.Selection{OnlyResources: []string{"crd", "wd"}}),
+			changes: checkpoint.Scope{Groups: []checkpoint.Group{
+				{Resource: "widgets.example.com", Namespace: "shop", Created: 2},
+				{Resource: "widgets.example.com", Namespace: "blog", Created: 1},
+				{Resource: "customresourcedefinitions.apiextensions.k8s.io", Created: 1},
+			}},
+			want: start + "--control-plane=a/prod --only-resource=crd,widgets.example.com -n a",
+		},
 		"a namespace that did not exist": {
 			options: prod(twoNamespaces),
 			changes: checkpoint.Scope{Groups: []checkpoint.Group{{Resource: "namespaces", Created: 1}}},
