@@ -118,7 +118,26 @@ func (r *Reconciler) releaseChangeLog(ctx context.Context, cp *controlPlane) err
 	return errors.Join(errs...)
 }
 
-// isHeld reports whether the control plane or its etcd's data still exist, or a restore or a mirror needs a Backup.
+// isNeededBySuccessor reports whether a successor waits for the data, or has received them and has no Backup of them.
+// If such a successor is deleted too, they stay for identity.MinimumKeep after their return.
+func (cp *controlPlane) isNeededBySuccessor() bool {
+	if cp.current.Annotations[backupsv1alpha1.AnnotationAwaitsDataOf] == string(cp.uid) {
+		return true
+	}
+	deletion := cp.deletion()
+	if deletion.ReturnedAs == "" {
+		return false
+	}
+	successor := cp.controlPlane(deletion.ReturnedAs)
+	hasData := func(source *backupsv1alpha1.Backup) bool {
+		return successor.isGood(source) && source.Spec.TakenAt.After(deletion.ReturnedAt)
+	}
+	returnedRecently := cp.now.Before(deletion.ReturnedAt.Add(identity.MinimumKeep))
+	return !slices.ContainsFunc(successor.sources, hasData) && (successor.exists() || returnedRecently)
+}
+
+// isHeld reports whether the control plane or its etcd's data still exist, or a successor, a restore or a mirror needs
+// a Backup.
 func (r *Reconciler) isHeld(ctx context.Context, cp *controlPlane) (bool, error) {
 	cluster, err := lineage.RunningCluster(ctx, r.Uncached, cp.Namespace, cp.etcd().Name)
 	if err != nil {
@@ -144,7 +163,7 @@ func (r *Reconciler) isHeld(ctx context.Context, cp *controlPlane) (bool, error)
 			return true, nil
 		}
 	}
-	return cp.exists(), nil
+	return cp.exists() || cp.isNeededBySuccessor(), nil
 }
 
 // announce starts the notice period, with a warning on the newest reference.

@@ -126,6 +126,10 @@ func TestNothingExpiresInDoubt(t *testing.T) {
 		"a restore is in progress": func(f *fixture) {
 			f.apply(fmt.Sprintf(`{%s, kind: RestoreJob, metadata: {name: back}, spec: {backupRef: {name: %s}}}`, backups, f.references()[0]))
 		},
+		"a failed restore has left a successor without data": func(f *fixture) {
+			f.install("second")
+			f.apply(tenantControlPlane("second", backupsv1alpha1.AnnotationAwaitsDataOf+": first"))
+		},
 		"its reference is pinned": func(f *fixture) { f.annotate(f.references()[0], backupsv1alpha1.AnnotationRemove, "false") },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -157,6 +161,30 @@ func TestASuccessorReplacesBackupsOnlyWithThoseThatHaveTheirData(t *testing.T) {
 	f.remove(backupNamed(empty))
 	f.after(0)
 	require.True(t, f.deleted(old).Replaced)
+}
+
+func TestReturnedDataDoNotExpireBeforeTheSuccessorHasABackup(t *testing.T) {
+	returned := func() (_ *fixture, old string) {
+		f := newFixture(t, "14d")
+		old = f.snapshot("first", "")
+		f.deleteApplication("first")
+		f.install("second")
+		f.apply(tenantControlPlane("second", backupsv1alpha1.AnnotationRestoredFrom+": first"))
+		f.after(13 * day)
+		return f, old
+	}
+
+	f, old := returned()
+	require.Empty(t, f.expire())
+	f.snapshot("second", "")
+	require.Equal(t, []string{old}, f.expire())
+
+	f, old = returned()
+	f.deleteApplication("second")
+	f.after(6 * day)
+	f.after(time.Hour)
+	require.Empty(t, f.marked())
+	require.Equal(t, []string{old}, f.expire())
 }
 
 func TestKilledAtEachWriteOfADeletionAndItsExpiry(t *testing.T) {
