@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/identity"
@@ -133,6 +134,32 @@ func TestTheLastBackupFollowsALogThatEndsEarly(t *testing.T) {
 	last := f.matching(isLastBackup)
 	require.Len(t, last, 1)
 	require.Equal(t, end.Format(time.RFC3339), backupsv1alpha1.RecoveryTimeOf(f.backup(last[0])))
+}
+
+func TestTheLastBackupGoesIfTheLogTurnsOutToEndBeforeTheNewestSnapshot(t *testing.T) {
+	f := newFixture(t, "")
+	base := f.snapshot("first", "")
+	f.base(base, time.Time{})
+	writerStopped := f.now.Add(time.Second)
+	f.snapshot("first", "")
+	f.deleteApplication("first")
+	last := f.matching(isLastBackup)
+	require.Len(t, last, 1)
+
+	f.base(base, writerStopped)
+	f.after(0)
+	require.Equal(t, last, f.marked())
+}
+
+func TestASuccessorThatWasBackedUpOnlyDuringItsRestoreGetsNoReference(t *testing.T) {
+	f := newFixture(t, "")
+	source := f.backup(f.snapshot("first", ""))
+	listed := backupstrategy.ControlPlanesIn(source)
+	listed[0].HalfRestored = true
+	source.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = listed.Encode()
+	require.NoError(t, f.Update(t.Context(), source))
+	f.deleteApplication("first")
+	require.Empty(t, f.references())
 }
 
 func TestWithoutAChangeLogThereIsNoLastBackup(t *testing.T) {

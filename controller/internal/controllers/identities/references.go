@@ -13,10 +13,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/reference"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -41,16 +43,19 @@ func (r *Reconciler) maintainReferences(ctx context.Context, cp *controlPlane) e
 // applyLastBackup creates the last Backup. It points it at another base, or at another moment, if its base was lost or
 // the log turns out to end earlier.
 func (r *Reconciler) applyLastBackup(ctx context.Context, cp *controlPlane) error {
-	base, takenAt, recoveryTime := cp.lastState()
-	if base == nil || cp.hasExpired() {
+	if cp.hasExpired() {
 		return nil
+	}
+	existing := first(cp.references, isLastBackup)
+	base, takenAt, recoveryTime := cp.lastState()
+	if base == nil {
+		return r.withdrawLastBackup(ctx, existing)
 	}
 	desired := cp.newReference(base)
 	desired.Name = reference.Name(cp.Name, takenAt, lastSuffix)
 	desired.Spec.TakenAt = metav1.NewTime(takenAt.Truncate(time.Second))
 	desired.Annotations = map[string]string{backupsv1alpha1.AnnotationRecoveryTime: recoveryTime}
 
-	existing := first(cp.references, isLastBackup)
 	if existing == nil {
 		return r.createReference(ctx, cp, desired)
 	}
@@ -66,6 +71,15 @@ func (r *Reconciler) applyLastBackup(ctx context.Context, cp *controlPlane) erro
 		return fmt.Errorf("update Backup %q: %w", existing.Name, err)
 	}
 	return nil
+}
+
+// withdrawLastBackup marks a last Backup whose moment cannot be restored, so that the newest snapshot is offered instead.
+// The log of a writer that is down counts as open until the etcd is gone. last may be nil.
+func (r *Reconciler) withdrawLastBackup(ctx context.Context, last *backupsv1alpha1.Backup) error {
+	if last == nil || retentionpolicy.IsPinned(last) {
+		return nil
+	}
+	return r.mark(ctx, last, map[string]any{backupsv1alpha1.AnnotationRemove: "true"})
 }
 
 // lastState returns the last state before the deletion that the change log has: its base, its time, and the option
@@ -120,13 +134,13 @@ func (cp *controlPlane) newestSource() *backupsv1alpha1.Backup {
 	return cp.sources[0]
 }
 
-// referToNewest makes sure that a tenant sees a Backup of the control plane for as long as it has any.
+// referToNewest makes sure that a tenant sees a Backup of the control plane for as long as one has its whole state.
 func (r *Reconciler) referToNewest(ctx context.Context, cp *controlPlane) error {
 	source := cp.newestSource()
 	refersToIt := func(backup *backupsv1alpha1.Backup) bool {
 		return !isLastBackup(backup) && cp.sourceOf(backup) == source
 	}
-	if slices.ContainsFunc(cp.references, refersToIt) {
+	if !goodstate.Intact(cp.entryIn(source)) || slices.ContainsFunc(cp.references, refersToIt) {
 		return nil
 	}
 	automatic := cp.newReference(source)
