@@ -32,7 +32,7 @@ func (e *Etcd) concludeDeletedApplications() {
 		isOnlyWayBack := e.applicationGone && instance == last
 		// Only the control plane was replaced, so the Plan's retention still applies to its Backups.
 		etcdRemains := instance.DeletedAt.IsZero() && instance.Lineages.Has(e.lineage)
-		if isOnlyWayBack || (instance.ReturnedAs == "" && !etcdRemains) {
+		if isOnlyWayBack || (!e.successorHasData(instance) && !etcdRemains) {
 			e.DeletedApplications = append(e.DeletedApplications, instance.DeletedApplication)
 		}
 	}
@@ -41,6 +41,13 @@ func (e *Etcd) concludeDeletedApplications() {
 		e.Health = protectionv1alpha1.Deleted
 		e.Protection = protectionv1alpha1.Retained
 	}
+}
+
+// successorHasData reports whether the data of an instance have returned, unless they were deleted again without a
+// regular Backup.
+func (e *Etcd) successorHasData(instance *Instance) bool {
+	leftNoBackup := func(gone *Instance) bool { return gone.UID == instance.ReturnedAs && gone.rank < regularReference }
+	return instance.ReturnedAs != "" && !slices.ContainsFunc(e.goneInstances, leftNoBackup)
 }
 
 // isGone reports whether the control plane of an instance no longer exists.

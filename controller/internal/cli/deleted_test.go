@@ -190,6 +190,20 @@ func TestAnAdministratorSeesDeletedApplicationsInAllNamespaces(t *testing.T) {
 	assert.NotContains(t, output, ownEtcd)
 }
 
+func TestReturnedDataAreOfferedAgainIfTheSuccessorLeftNoBackup(t *testing.T) {
+	returned := func() []client.Object {
+		return annotate(deletedAt("old", hoursAgo(3)), backupsv1alpha1.AnnotationReturnedAs, "second")
+	}
+	successor := deletedAt("second", hoursAgo(1))
+	output, _ := newAssessedTenant(t, withoutApplication(append(returned(), successor...)...)).run("status")
+	assert.NotContains(t, output, "restore old-last")
+
+	withoutReferences := deletedAt("second", hoursAgo(1))[:1]
+	output, code := newAssessedTenant(t, withoutApplication(append(returned(), withoutReferences...)...)).run("status")
+	assert.Equal(t, command.ExitOK, code, output)
+	assert.Contains(t, output, "restore old-last")
+}
+
 func TestAnUnseenDeletionStaysAnIncident(t *testing.T) {
 	f := newAssessedTenant(t, withoutApplication(
 		annotate(deletedAt("old", hoursAgo(3)), backupsv1alpha1.AnnotationDeletedAt, backupsv1alpha1.DeletedUnseen)...))
@@ -219,7 +233,10 @@ func TestStatusPrintsHowToRemoveOnlyWhatNeverExpires(t *testing.T) {
 		beforeItsStart := source.DeepCopy()
 		beforeItsStart.Name = "old-empty"
 		beforeItsStart.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.ControlPlanes{}.Encode()
-		return []client.Object{source, beforeItsStart}
+		pinned := source.DeepCopy()
+		pinned.Name = "old-pinned"
+		metav1.SetMetaDataAnnotation(&pinned.ObjectMeta, backupsv1alpha1.AnnotationRemove, "false")
+		return []client.Object{source, beforeItsStart, pinned}
 	}
 	recreated, _ := withNamesake(append(left(), deletedAt("between", hoursAgo(3))...)...)
 

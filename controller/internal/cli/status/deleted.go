@@ -11,6 +11,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
@@ -25,7 +26,7 @@ func (c *collector) readDeleted(ctx context.Context, e *fleet.Etcd) []hint.Step 
 	var backups []*backupsv1alpha1.Backup
 	if slices.ContainsFunc(e.DeletedApplications, deletionUnseen) {
 		err := command.Each(ctx, c, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
-			if command.RefersTo(b.Spec.ApplicationRef, e.Name) && deletesOnlyItsOwnSnapshot(b) {
+			if command.RefersTo(b.Spec.ApplicationRef, e.Name) && mayOfferRemoval(b) {
 				b.ManagedFields = nil
 				backups = append(backups, b.DeepCopy())
 			}
@@ -53,10 +54,10 @@ func deletionUnseen(deleted protectionv1alpha1.DeletedApplication) bool {
 	return deleted.DeletedAt.IsZero()
 }
 
-// deletesOnlyItsOwnSnapshot reports whether the removal of a Backup may be offered. The snapshot of an imported one may
-// belong to another installation, or be all that is left after a disaster.
-func deletesOnlyItsOwnSnapshot(b *backupsv1alpha1.Backup) bool {
-	return !backupsv1alpha1.IsImported(b) && !backupsv1alpha1.ToRemove(b)
+// mayOfferRemoval reports whether the removal of a Backup may be offered. The snapshot of an imported one may belong to
+// another installation, or be all that is left after a disaster. The command would overwrite a pin.
+func mayOfferRemoval(b *backupsv1alpha1.Backup) bool {
+	return !backupsv1alpha1.IsImported(b) && !retentionpolicy.IsPinned(b) && !backupsv1alpha1.ToRemove(b)
 }
 
 // backupsOnlyOf returns the names of an etcd's Backups that have the data of no other control plane than one. They
