@@ -73,7 +73,7 @@ func (a *artifacts) secret() *corev1.Secret {
 
 func (a *artifacts) cluster() *etcdv1alpha2.EtcdCluster {
 	c := &etcdv1alpha2.EtcdCluster{}
-	a.get(harness.ReleaseName, c)
+	a.get(a.tenant.EtcdName(), c)
 	return c
 }
 
@@ -84,7 +84,7 @@ func (a *artifacts) state() string {
 	a.t.Helper()
 	cluster := a.cluster()
 	release := &fluxv2.HelmRelease{}
-	a.get(harness.ReleaseName, release)
+	a.get(a.tenant.Release(), release)
 	revisions, err := a.tenant.Revisions(a.t.Context())
 	require.NoError(a.t, err)
 	checkpoints := &corev1.ConfigMapList{}
@@ -155,7 +155,7 @@ func (a *artifacts) requireRefused(reason string, messages ...string) {
 // Restoring a Backup whose object is unusable does not affect the live cluster.
 func TestBadArtifactsDoNotAffectTheCluster(t *testing.T) {
 	stage.Parallel(t, platform)
-	tenant := stage.Tenant(t, platform, "bad-artifacts", time.Hour, harness.Quick(1))
+	tenant := stage.Application(t, platform, "bad-artifacts")
 	require.NoError(t, harness.Write(t.Context(), stage.Login(t, tenant), "/registry", "good", 200))
 	stage.Backup(t, tenant, "b1")
 	a := artifactsOf(t, tenant)

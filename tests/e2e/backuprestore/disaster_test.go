@@ -38,14 +38,14 @@ func TestNewRestoreRecoversFromAFailedRollback(t *testing.T) {
 	require.Equal(t, backupsv1alpha1.ReasonRollbackFailed, stalled.Reason, stalled.Message)
 	require.Contains(t, stalled.Message, `Backup "r1"`, "the message names the remedy")
 	hr := &fluxv2.HelmRelease{}
-	require.NoError(t, platform.Client.Get(ctx, key(tenant.Namespace, harness.ReleaseName), hr))
+	require.NoError(t, platform.Client.Get(ctx, key(tenant.Namespace, tenant.Release()), hr))
 	require.True(t, hr.Spec.Suspend)
 	cluster, err := tenant.Cluster(ctx)
 	require.NoError(t, err)
 	require.NotNil(t, cluster.Spec.Bootstrap, "no empty cluster was created")
 	require.NoError(t, platform.Client.Delete(ctx, cluster))
 	require.Eventually(t, func() bool {
-		return fenced(platform.Flux.ForceReconcile(ctx, tenant.Namespace, harness.ReleaseName))
+		return fenced(platform.Flux.ForceReconcile(ctx, tenant.Namespace, tenant.Release()))
 	}, time.Minute, harness.Poll,
 		"an upgrade is refused while no cluster exists")
 
@@ -59,7 +59,7 @@ func TestNewRestoreRecoversFromAFailedRollback(t *testing.T) {
 	got, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
 	require.Empty(t, live.Diff(got), "the data from before the first restore is back")
-	require.NoError(t, platform.Client.Get(ctx, key(tenant.Namespace, harness.ReleaseName), hr))
+	require.NoError(t, platform.Client.Get(ctx, key(tenant.Namespace, tenant.Release()), hr))
 	require.False(t, hr.Spec.Suspend)
 }
 
@@ -67,7 +67,7 @@ func TestNewRestoreRecoversFromAFailedRollback(t *testing.T) {
 func TestRestoreOfAClusterWithoutQuorum(t *testing.T) {
 	stage.Parallel(t, platform)
 	ctx := t.Context()
-	tenant := stage.Tenant(t, platform, "no-quorum", time.Hour, harness.Quick(1))
+	tenant := stage.Application(t, platform, "no-quorum")
 	c := stage.Login(t, tenant)
 	require.NoError(t, harness.Write(ctx, c, "/registry", "good", 20))
 	want, err := harness.ReadKeys(ctx, c)

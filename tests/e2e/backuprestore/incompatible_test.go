@@ -21,9 +21,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-func application() corev1.TypedLocalObjectReference {
+func etcdOf(tenant *harness.Tenant) corev1.TypedLocalObjectReference {
 	group := backupsv1alpha1.DefaultApplicationGroup
-	return corev1.TypedLocalObjectReference{APIGroup: &group, Kind: backupsv1alpha1.EtcdApplicationKind, Name: harness.ReleaseName}
+	return corev1.TypedLocalObjectReference{APIGroup: &group, Kind: backupsv1alpha1.EtcdApplicationKind, Name: tenant.EtcdName()}
 }
 
 // An intact snapshot is refused if the controller or the cluster cannot take it.

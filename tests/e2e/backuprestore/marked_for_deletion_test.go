@@ -20,7 +20,7 @@ import (
 func TestBackupMarkedForDeletionIsDeletedWithItsObject(t *testing.T) {
 	controller := stage.Parallel(t, platform)
 	ctx := t.Context()
-	tenant := stage.Tenant(t, platform, "removal", time.Hour, harness.Quick(1))
+	tenant := stage.Application(t, platform, "removal")
 	objects := map[string]string{}
 	for _, name := range []string{"marked", "deleted"} {
 		_, err := tenant.Backup(ctx, name)

@@ -25,7 +25,7 @@ import (
 func TestMigrationWaitsWhileTheBuiltInDriverCouldTakeItsRestore(t *testing.T) {
 	ctx := t.Context()
 	controller := stage.Controller(t, platform)
-	tenant := stage.Tenant(t, platform, "migrate-guarded", time.Hour, harness.Quick(1))
+	tenant := stage.Application(t, platform, "migrate-guarded")
 	controlPlane := stage.ControlPlane(t, tenant, "kube", "registry")
 	removeTakeoverPolicies(t)
 	lease := &coordinationv1.Lease{
@@ -39,7 +39,7 @@ func TestMigrationWaitsWhileTheBuiltInDriverCouldTakeItsRestore(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, platform.Client.Delete(context.Background(), lease)) })
 	require.Eventually(t, func() bool { return statusCode(t, controller.Health+"/readyz") != http.StatusOK }, time.Minute, harness.Poll)
 
-	r := requestMigration(t, tenant, tenant.Namespace+"/"+harness.ReleaseName)
+	r := requestMigration(t, tenant, tenant.Namespace+"/"+tenant.EtcdName())
 	scaledDown := func() bool {
 		err := tenant.Client.Get(ctx, client.ObjectKeyFromObject(controlPlane), controlPlane)
 		return err == nil && *controlPlane.Spec.ControlPlane.Deployment.Replicas == 0
@@ -62,7 +62,7 @@ func requestMigration(t *testing.T, tenant *harness.Tenant, confirm string) *ops
 	r := &opsv1alpha1.EtcdOpsRequest{
 		Namespace: tenant.Namespace, Name: "migrate",
 		Spec: opsv1alpha1.EtcdOpsRequestSpec{
-			ClusterRef: corev1.LocalObjectReference{Name: harness.ReleaseName}, Type: opsv1alpha1.StorageMigration, Confirm: confirm,
+			ClusterRef: corev1.LocalObjectReference{Name: tenant.EtcdName()}, Type: opsv1alpha1.StorageMigration, Confirm: confirm,
 			BackupClassName: "etcd-s3", StorageMigration: &opsv1alpha1.StorageMigrationSpec{StorageClassName: class.Name},
 		},
 	}

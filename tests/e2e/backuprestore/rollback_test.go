@@ -19,7 +19,7 @@ import (
 func TestRestoreThatFailsIsRolledBack(t *testing.T) {
 	stage.Controller(t, platform) // a wait for the scratch space of other tests would count against the short timeout
 	ctx := t.Context()
-	tenant := stage.Tenant(t, platform, "rollback", 5*time.Minute, harness.Quick(1))
+	tenant := stage.Application(t, platform, "rollback")
 	c := stage.Login(t, tenant)
 	require.NoError(t, harness.Write(ctx, c, "/registry", "good", 20))
 	stage.Backup(t, tenant, "b1")

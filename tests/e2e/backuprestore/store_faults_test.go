@@ -34,7 +34,7 @@ func backupThroughProxy(t *testing.T, tenant *harness.Tenant, job string) *s3.Pr
 	t.Cleanup(func() { _ = platform.Client.Delete(ctx, class) })
 	require.NoError(t, platform.Client.Create(ctx, &backupsv1alpha1.BackupJob{
 		Namespace: tenant.Namespace, Name: job,
-		Spec: backupsv1alpha1.BackupJobSpec{ApplicationRef: application(), BackupClassName: class.Name},
+		Spec: backupsv1alpha1.BackupJobSpec{ApplicationRef: etcdOf(tenant), BackupClassName: class.Name},
 	}))
 	_, err = tenant.AwaitBackup(ctx, job, time.Minute)
 	require.NoError(t, err)
@@ -45,7 +45,7 @@ func backupThroughProxy(t *testing.T, tenant *harness.Tenant, job string) *s3.Pr
 func TestStoreFaultsDuringARestore(t *testing.T) {
 	stage.Parallel(t, platform)
 	ctx := t.Context()
-	tenant := stage.Tenant(t, platform, "store-faults", time.Hour, harness.Quick(1))
+	tenant := stage.Application(t, platform, "store-faults")
 	c := stage.Login(t, tenant)
 	require.NoError(t, harness.Write(ctx, c, "/registry", "good", 200))
 	want, err := harness.ReadKeys(ctx, c)

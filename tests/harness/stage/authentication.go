@@ -41,7 +41,7 @@ func RequireAuthentication(t testing.TB, c *clientv3.Client) {
 func AwaitIsolation(t testing.TB, tenant *harness.Tenant, state protectionv1alpha1.Authentication, message string) {
 	t.Helper()
 	p := &protectionv1alpha1.EtcdProtection{}
-	err := tenant.Await(t.Context(), harness.ReleaseName, p, 2*time.Minute, func() bool {
+	err := tenant.Await(t.Context(), tenant.EtcdName(), p, 2*time.Minute, func() bool {
 		got := p.Status.Isolation
 		return got != nil && got.Authentication == state && strings.Contains(got.Message, message)
 	})

@@ -98,7 +98,7 @@ func AwaitCopy(t *testing.T, tenant *harness.Tenant, name string) {
 func Destroy(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
 	ctx := t.Context()
-	name := metav1.ObjectMeta{Namespace: tenant.Namespace, Name: harness.ReleaseName}
+	name := metav1.ObjectMeta{Namespace: tenant.Namespace, Name: tenant.Release()}
 	planes := &kamajiv1alpha1.TenantControlPlaneList{}
 	require.NoError(t, tenant.Client.List(ctx, planes, client.InNamespace(tenant.Namespace)))
 	var objects []client.Object
