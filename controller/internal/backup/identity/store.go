@@ -20,7 +20,7 @@ import (
 
 const (
 	// SecretType is the type of an identity Secret. A Secret of another type is never read, changed or deleted.
-	SecretType corev1.SecretType = "cozy-etcd.io/identity"
+	SecretType corev1.SecretType = "cozy-etcd.io/identity" //nolint:gosec // the name of a type
 
 	namePrefix = "cozy-etcd-identity-"
 	dataKey    = "identity.json"

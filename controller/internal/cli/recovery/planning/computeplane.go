@@ -2,6 +2,7 @@ package planning
 
 import (
 	"encoding/json"
+
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
