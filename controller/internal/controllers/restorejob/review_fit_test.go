@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube/kubetest"
 )
 
@@ -52,6 +53,11 @@ func TestDataOfAnotherServiceRangeAreRefused(t *testing.T) {
 	r.recreate(ns)
 	setRange("10.95.0.0/16")
 	require.Equal(t, refused, reasonOf(named+included))
+	require.Equal(t, accepted, reasonOf(dryReplace+included), "without a quorum, it cannot be created again")
+	r.memberStatus = func(_ string, status etcd.Status) (etcd.Status, error) {
+		status.Leader = 1
+		return status, nil
+	}
 	require.Equal(t, refused, reasonOf(dryReplace+included))
 	require.Equal(t, accepted, reasonOf(named+`,"onlyResources":["configmaps"]`))
 
