@@ -61,15 +61,18 @@ func VerifyFile(ctx context.Context, content *os.File) (*File, error) {
 	}, nil
 }
 
-// checkLength refuses a file that continues after its database and its checksum, before all of it is read. It leaves any
-// other problem to the verification, which names it better.
+// maxUnusedBytes is more than bbolt allocates ahead in an intact file.
+const maxUnusedBytes = 32 << 20
+
+// checkLength refuses a file that continues far after its database and its checksum, before all of it is read. It leaves
+// any other problem to the verification, which names it better.
 func checkLength(content *os.File) error {
 	info, err := content.Stat()
 	if err != nil {
 		return err
 	}
 	used, err := database.UsedSize(content, info.Size())
-	if extra := info.Size() - used - sha256.Size; err == nil && extra > 0 {
+	if extra := info.Size() - used - sha256.Size; err == nil && extra > maxUnusedBytes {
 		return fmt.Errorf("it continues for %s after the end of its snapshot. Copy or export it again", text.Size(extra))
 	}
 	return nil

@@ -63,7 +63,7 @@ func TestOnlyAnIntactFileOfOneControlPlaneIsAccepted(t *testing.T) {
 	for want, content := range map[string][]byte{
 		"is damaged":                        bytes.Replace(good, []byte("password"), []byte("passw0rd"), 1),
 		"truncated":                         good[:len(good)-100],
-		"continues for":                     slices.Concat(good, make([]byte, 1<<20)),
+		"continues for":                     slices.Concat(good, make([]byte, maxUnusedBytes+1<<20)),
 		"of a whole etcd":                   edited(good, "controlPlane", "somethingNew"),
 		"1 key outside its prefix /c_kube/": edited(good, "/c_kube/secrets/a", "/d_kube/secrets/a"),
 		"1 key outside":                     edited(good, "/c_kube/secrets/a", "compact_rev_key_a"),
