@@ -68,3 +68,10 @@ func canon(t *testing.T, text, namespace string) []string {
 func TestDifferenceCountsIdenticalObjects(t *testing.T) {
 	require.Equal(t, "- Pod a\n+ Secret b\n", Difference([]string{"Pod a", "Pod a", "Secret b"}, []string{"Pod a", "Secret b", "Secret b"}))
 }
+
+func TestTheOrderOfRestoredSubjectsIsNoise(t *testing.T) {
+	const at = `\":\"2027-01-09T12:00:00Z\"`
+	early := `{\"0a000000-0000-0000-0000-000000000000` + at + `,\"etcd` + at + `}`
+	late := `{\"etcd` + at + `,\"fa000000-0000-0000-0000-000000000000` + at + `}`
+	require.Equal(t, Normalize(early), Normalize(late))
+}
