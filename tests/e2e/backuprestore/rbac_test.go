@@ -23,7 +23,8 @@ func TestLeastPrivilege(t *testing.T) {
 		{"get", "", "secrets", "tenant-x", true},
 		{"list", "", "secrets", "tenant-x", false},
 		{"watch", "", "secrets", "", false},
-		{"create", "", "secrets", "tenant-x", false},
+		{"create", "", "secrets", "tenant-x", true}, // a deleted application's, as the policy on writes allows
+		{"patch", "", "secrets", "tenant-x", false},
 		{"create", "", "secrets", harness.SystemNamespace, true}, // next to the checkpoints
 		{"list", "", "secrets", harness.SystemNamespace, false},
 		{"create", "", "events", harness.SystemNamespace, true}, // for leader election
@@ -32,8 +33,8 @@ func TestLeastPrivilege(t *testing.T) {
 		{"create", "batch", "jobs", harness.SystemNamespace, true}, // workers
 		{"patch", "batch", "jobs", harness.SystemNamespace, false},
 		{"create", "batch", "jobs", "tenant-x", false},
-		{"delete", "batch", "jobs", "tenant-x", false},
-		{"delete", "", "pods", "tenant-x", true}, // a single member, whose eviction no disruption budget allows
+		{"delete", "batch", "jobs", "tenant-x", true}, // a returning pool's, likewise
+		{"delete", "", "pods", "tenant-x", true},      // a single member, whose eviction no disruption budget allows
 		{"create", "", "configmaps", "tenant-x", true},
 		{"delete", "", "configmaps", "tenant-x", false},
 		{"list", "", "configmaps", "tenant-x", false},
