@@ -45,7 +45,7 @@ func backupThroughProxy(t *testing.T, tenant *harness.Tenant, job string) *s3.Pr
 func TestStoreFaultsDuringARestore(t *testing.T) {
 	stage.Parallel(t, platform)
 	ctx := t.Context()
-	tenant := stage.Application(t, platform, "store-faults")
+	tenant := stage.Tenant(t, platform, "store-faults", time.Hour, harness.Quick(1))
 	c := stage.Login(t, tenant)
 	require.NoError(t, harness.Write(ctx, c, "/registry", "good", 200))
 	want, err := harness.ReadKeys(ctx, c)
