@@ -97,7 +97,7 @@ func TestInformersEndWithExactlyTheRestoredSet(t *testing.T) {
 func startTenantAPI(t *testing.T, namespace string) *tenantAPI {
 	t.Helper()
 	ctx := t.Context()
-	tenant := stage.Application(t, platform, namespace)
+	tenant := stage.Tenant(t, platform, namespace, time.Hour, harness.Quick(1))
 	a := &tenantAPI{t: t, tenant: tenant, want: map[string]string{}}
 	var err error
 	a.server, err = platform.TenantAPIServer(ctx, namespace, namespace, namespace)
