@@ -25,15 +25,15 @@ import (
 )
 
 func releaseOf(tenant *harness.Tenant) *fluxv2.HelmRelease {
-	return &fluxv2.HelmRelease{Namespace: tenant.Namespace, Name: tenant.Release()}
+	return &fluxv2.HelmRelease{Namespace: tenant.Namespace, Name: harness.ReleaseName}
 }
 
 // Keys written while the restore waits for Flux survive a rollback.
 func fluxIsBusy(t *testing.T) {
 	tenant, c, _ := backedUp(t, "busy")
-	entered, release := platform.Flux.Hold(tenant.Namespace, tenant.Release())
+	entered, release := platform.Flux.Hold(tenant.Namespace, harness.ReleaseName)
 	defer release()
-	go func() { _ = platform.Flux.ForceReconcile(context.Background(), tenant.Namespace, tenant.Release()) }()
+	go func() { _ = platform.Flux.ForceReconcile(context.Background(), tenant.Namespace, harness.ReleaseName) }()
 	<-entered
 	clearFault := hold(t, restored, tenant.Namespace)
 	job := restore(t, tenant, "r1", nil)
