@@ -1,4 +1,4 @@
-# The controller on Cozystack, once per cluster. Its chart comes from the HelmRepository of the README.
+# The controller on Cozystack, once per cluster. Its chart comes from the HelmRepository in docs/guides/shared-etcds.md.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -1,4 +1,4 @@
-# Backs up the control plane of a Kubernetes application every night. See docs/guides/kubernetes-applications.md.
+# Backs up the control plane of a Kubernetes application every night. See docs/guides/cozystack.md.
 apiVersion: backups.cozystack.io/v1alpha1
 kind: Plan
 metadata:

@@ -257,7 +257,7 @@ func (f *cozyFamily) replaceEtcd(backup string) string {
 	return end.message
 }
 
-// returnDeletedApplication deletes prod, and brings it back by the steps of the guide kubernetes-applications.md.
+// returnDeletedApplication deletes prod, and brings it back by the steps of the guide shared-etcds.md.
 func (f *cozyFamily) returnDeletedApplication() {
 	identity := f.storeKeysWithSnapshots()
 	f.writeToBoth("before")

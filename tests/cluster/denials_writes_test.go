@@ -25,7 +25,7 @@ type restoreWrite struct {
 	// pair is the admission operation and the resource, such as "CREATE pods".
 	pair string
 	// waitsFor is set if the job may wait for a denial to end. It matches the message that names the awaited object.
-	// The section "Admission" of docs/reference/restorejob-options.md lists these writes.
+	// The section "Dry runs of writes" in the STATES.md of package restorejob lists these writes.
 	waitsFor string
 	// late leaves out the safety snapshot and the download check. They would only take time, or their Pods would meet
 	// the denial before the downtime.

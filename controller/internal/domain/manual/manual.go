@@ -19,7 +19,7 @@ const (
 	DatabaseFull         = Base + "docs/guides/incidents.md#database-full-nospace"
 	DataLost             = Base + "docs/guides/incidents.md#data-lost"
 	DecryptCopy          = Base + "docs/guides/mirror.md#without-cozy-etcd"
-	DeletedApplication   = Base + "docs/guides/kubernetes-applications.md#bring-back-a-deleted-application"
+	DeletedApplication   = Base + "docs/guides/cozystack.md#bring-back-a-deleted-application"
 	DeleteKeys           = Base + "docs/guides/customers.md#delete-the-keys"
 	FenceMissing         = Base + "docs/guides/troubleshooting.md#fencemissing"
 	FreshCozystack       = Base + "docs/guides/cozystack.md#what-a-fresh-cozystack-lacks"
