@@ -76,6 +76,8 @@ type ManifestControlPlane struct {
 	// UID and KubernetesVersion may be empty in a stored manifest.
 	UID               string `json:"uid,omitempty"`
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
+	// Overrides has the DataStore of each resource in spec.dataStoreOverrides. An older Backup does not record them.
+	Overrides map[string]string `json:"overrides,omitempty"`
 	// HalfRestored means that a restore had written only some of the control plane's keys. The control plane must not
 	// be started on this data.
 	HalfRestored bool `json:"halfRestored,omitempty"`

@@ -14,7 +14,7 @@ const (
 	// ReasonVersionCannotIsolate means that the snapshot has authentication and several control planes, but the new
 	// members would run a version of etcd that cannot keep them apart.
 	ReasonVersionCannotIsolate = "VersionCannotIsolate"
-	// ReasonControlPlaneMoved means that a control plane is moving, or has moved, to another DataStore.
+	// ReasonControlPlaneMoved means that a control plane, or one of its resources, is moving or has moved to another DataStore.
 	ReasonControlPlaneMoved = "ControlPlaneMoved"
 	// ReasonBackupHalfRestored means that the Backup holds a half-restored state of a control plane.
 	ReasonBackupHalfRestored = "BackupHalfRestored"

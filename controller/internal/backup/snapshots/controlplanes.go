@@ -101,6 +101,7 @@ func (m Manager) describeControlPlanes(
 		}
 		entry := recovery.Describe(plane)
 		entry.UID = string(plane.UID)
+		entry.Overrides = kamaji.StoresByResource(plane)
 		entry.HalfRestored = halfRestored || isMigratingTo(plane, dataStores)
 		// recheckControlPlanes checks for a deletion again after the snapshot. In case that check fails, a deletion that has
 		// already begun is recorded now.

@@ -94,3 +94,26 @@ func TestEachEtcdRestoresItsPartOfAControlPlaneWithOverrides(t *testing.T) {
 		})
 	}
 }
+
+func TestNoObjectIsDeletedBecauseAnotherEtcdHeldItsResourceAtTheBackup(t *testing.T) {
+	t.Parallel()
+	r := newReviewFixture(t)
+	ns, _ := r.createKube("a", 0)
+	r.put(`{"metadata":{"uid":"1"}}`, adminRoleOf("a_kube"), "/a_kube/namespaces/shop", "/a_kube/secrets/shop/a")
+	r.backUp(map[string]any{"overrides": map[string]string{"/configmaps": "other"}}, ns)
+	const moved, named = "/a_kube/configmaps/shop/a", `"controlPlane":"kube"`
+	r.put(`{"metadata":{"uid":"2"}}`, moved)
+
+	for _, options := range []string{named, named + `,"onlyNamespaces":["shop"]`, `"method":"Live"`, dryReplace} {
+		job, _ := r.restore(options)
+		require.Equal(t, "False/"+backupsv1alpha1.ReasonControlPlaneMoved, condition(job, "Ready"), "%s: %s", options, job.Status.Message)
+		require.Contains(t, job.Status.Message, `/configmaps (then in DataStore "other") of `+ns+"/kube")
+	}
+	job, _ := r.restore(named + `,"onlyResources":["secrets"]`)
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+	require.Contains(t, r.values(), moved)
+
+	job, _ = r.restore(named + `,"includeControlPlanes":["kube"]`)
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+	require.Contains(t, job.Status.Message, "which lacks /configmaps")
+}

@@ -16,9 +16,24 @@ var transientResources = []string{"/events", "events.k8s.io/events", "coordinati
 // DataOverrides returns the overrides of the resources that a restore brings back.
 func DataOverrides(p *kamajiv1alpha1.TenantControlPlane) []kamajiv1alpha1.DataStoreOverride {
 	return slices.DeleteFunc(slices.Clone(p.Spec.DataStoreOverrides), func(o kamajiv1alpha1.DataStoreOverride) bool {
-		return slices.Contains(transientResources, o.Resource)
+		return IsTransient(o.Resource)
 	})
 }
+
+// StoresByResource returns the DataStore of each resource that has an override, or nil if none has.
+func StoresByResource(p *kamajiv1alpha1.TenantControlPlane) map[string]string {
+	if len(p.Spec.DataStoreOverrides) == 0 {
+		return nil
+	}
+	stores := map[string]string{}
+	for _, override := range p.Spec.DataStoreOverrides {
+		stores[override.Resource] = override.DataStore
+	}
+	return stores
+}
+
+// IsTransient reports whether the resource of an override is one that no restore brings back.
+func IsTransient(resource string) bool { return slices.Contains(transientResources, resource) }
 
 // DesiredDataStore returns the main DataStore that a control plane has, or is moving to.
 func DesiredDataStore(p *kamajiv1alpha1.TenantControlPlane) string {

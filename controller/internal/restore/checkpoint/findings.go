@@ -105,6 +105,7 @@ type OriginControlPlane struct {
 	UID          string                `json:"uid,omitempty"`
 	Schema       backupstrategy.Schema `json:"schema"`
 	DataStore    string                `json:"dataStore,omitempty"`
+	Overrides    map[string]string     `json:"overrides,omitempty"`
 	Version      string                `json:"version,omitempty"`
 	HalfRestored bool                  `json:"halfRestored,omitempty"`
 	NotWhole     bool                  `json:"notWhole,omitempty"`

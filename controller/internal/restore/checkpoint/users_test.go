@@ -21,3 +21,9 @@ func TestAStoredCheckpointNamesThePrefixesThatHadNoWholeControlPlane(t *testing.
 	require.NoError(t, json.Unmarshal([]byte(`{"findings":{"scope":{"newlyWhole":["/a_prod/"]}}}`), &cp))
 	require.Equal(t, []string{"/a_prod/"}, cp.Findings.Scope.NewlyWhole)
 }
+
+func TestAStoredCheckpointKeepsTheOverridesThatItsBackupRecords(t *testing.T) {
+	var cp Checkpoint
+	require.NoError(t, json.Unmarshal([]byte(`{"origin":{"controlPlanes":[{"name":"a/prod","overrides":{"/pods":"fast"}}]}}`), &cp))
+	require.Equal(t, map[string]string{"/pods": "fast"}, cp.Origin.ControlPlanes[0].Overrides)
+}

@@ -1,8 +1,11 @@
 package impact
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -58,6 +61,11 @@ func (s Survey) acceptsOtherNetwork(plane controlPlane) bool {
 	if s.getsDataOfAnother(plane) && !s.replacesBrokenEtcd() {
 		return false
 	}
+	return s.acceptsMisfit(plane)
+}
+
+// acceptsMisfit reports whether the user has accepted data that do not fit a control plane, or had no way to.
+func (s Survey) acceptsMisfit(plane controlPlane) bool {
 	// The job of a quorum recovery, or of the command recover, takes no options from the user.
 	takesOptions := s.cp.Live() || s.cp.Guards.Neighbors
 	return !takesOptions || s.isExplicitlyIncluded(plane)
@@ -81,6 +89,59 @@ func (s Survey) refuseNetwork(plane controlPlane, conflicts string) *checkpoint.
 	}
 	return refuse(backupsv1alpha1.ReasonNetworkMismatch,
 		"the Services, Nodes or DNS names in the snapshot would not work in %s: %s. %s", plane.name(), conflicts, remedy)
+}
+
+// ReviewOverrides refuses a snapshot that lacks a resource because another etcd held it at the time. The restore would
+// delete the objects that this etcd has got since.
+func (s Survey) ReviewOverrides(review *checkpoint.Review) {
+	var accepted report.Names
+	for _, plane := range s.controlPlanes {
+		if !s.isRestoredUser(plane) {
+			continue
+		}
+		arrived := s.resourcesMovedHere(plane)
+		if len(arrived) == 0 {
+			continue
+		}
+		lacking := text.Some(arrived, maxMessageNames) + " of " + plane.name()
+		if s.keepsUnnamedResources() || s.acceptsMisfit(plane) {
+			accepted.Add(lacking)
+		} else if review.Refusal == nil {
+			review.Refusal = refuse(backupsv1alpha1.ReasonControlPlaneMoved,
+				"spec.dataStoreOverrides has changed since the Backup, which lacks %s, so the restore would delete those objects. "+
+					"Choose a Backup from after that change, or restore other types with spec.options.onlyResources. "+
+					"To delete them, list the control plane in spec.options.includeControlPlanes", lacking)
+		}
+	}
+	warnAbout(review, accepted, "spec.dataStoreOverrides has changed since the Backup, which lacks %s")
+}
+
+// keepsUnnamedResources reports whether a live restore changes no existing object of a type that its options do not name.
+func (s Survey) keepsUnnamedResources() bool {
+	scope := s.findings.Scope
+	onlyCreates := scope != nil && scope.Deleted+scope.Updated == 0
+	return onlyCreates || s.cp.Undeletes() || len(s.cp.OnlyResources) > 0
+}
+
+// resourcesMovedHere describes the resources that a control plane keeps in this etcd, and kept in another at the backup.
+func (s Survey) resourcesMovedHere(plane controlPlane) []string {
+	then, now := plane.atBackup.Overrides, kamaji.StoresByResource(plane.current)
+	if len(then) == 0 {
+		return nil // Either the snapshot has all resources, or the Backup does not record the overrides.
+	}
+	overridden := maps.Clone(then)
+	maps.Copy(overridden, now)
+
+	var moved []string
+	for _, resource := range slices.Sorted(maps.Keys(overridden)) {
+		storeThen := cmp.Or(then[resource], plane.atBackup.DataStore)
+		storeNow := cmp.Or(now[resource], kamaji.DesiredDataStore(plane.current))
+		hasMovedHere := slices.Contains(s.dataStores, storeNow) && !slices.Contains(s.dataStores, storeThen)
+		if hasMovedHere && !kamaji.IsTransient(resource) {
+			moved = append(moved, fmt.Sprintf("%.100s (then in DataStore %.253q)", text.Escape(resource), storeThen))
+		}
+	}
+	return moved
 }
 
 // WarnAboutParts names the restored control planes that keep a part of their data in another etcd.

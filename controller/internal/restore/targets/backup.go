@@ -51,6 +51,7 @@ func originOf(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured
 				UID:          controlPlane.UID,
 				Schema:       controlPlane.DataStoreSchema,
 				DataStore:    controlPlane.DataStore,
+				Overrides:    controlPlane.Overrides,
 				Version:      controlPlane.KubernetesVersion,
 				HalfRestored: controlPlane.HalfRestored,
 				NotWhole:     controlPlane.NotWhole,

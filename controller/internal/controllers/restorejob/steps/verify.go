@@ -127,6 +127,7 @@ func (r Reviewer) Review(
 	if err := r.checkNetworks(ctx, survey, networks, &found.Review); err != nil {
 		return err
 	}
+	survey.ReviewOverrides(&found.Review)
 	survey.WarnAboutParts(&found.Review)
 	encryption := r.checkEncryption(ctx, survey, facts, found.LiveMember)
 	encryption.AddTo(&found.Review, r.Checkpoint.AllowUnknownEncryptionKeys)
