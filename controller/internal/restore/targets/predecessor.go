@@ -73,16 +73,18 @@ func earlierTimeAdvice(before time.Time) string {
 // checkPredecessorExisted refuses a target after the predecessor's deletion, whatever keys it has. An API server that
 // starts among the dying Pods makes the prefix whole again, but empty. wipes has observed the log up to the target.
 //
-// Any other schema than the predecessor's UID may have had a successor since, so only its keys can tell.
+// Any other schema than the predecessor's UID may have had a successor since, so only its keys can tell. The target
+// "latest" follows that successor's deletion too, because no control plane has the prefix in fromPrefix any more.
 func (r Resolver) checkPredecessorExisted(wipes *changelogstate.Wipes) error {
 	if r.Checkpoint.FromPrefix == "" {
 		return nil
 	}
 	schema := r.predecessorSchema()
 	isUID := life.OwnerOf(schema, r.Checkpoint.Origin.Identities(), "").UID == string(schema)
+	hadNoOwner := isUID || r.Target.Latest
 	rewrite := wipes.Rewrite(schema)
 	isBeingRestored := rewrite != nil && rewrite.Certain
-	if deletions := wipes.Deletions(schema); isUID && !isBeingRestored && len(deletions) > 0 {
+	if deletions := wipes.Deletions(schema); hadNoOwner && !isBeingRestored && len(deletions) > 0 {
 		return fault.Terminalf(backupsv1alpha1.ReasonPrefixNotFound, "%s", earlierTimeAdvice(deletions[0].Before))
 	}
 	return nil

@@ -15,7 +15,7 @@ import (
 )
 
 func TestAnAPIServerThatStartsAfterTheWipeDoesNotReviveAPredecessor(t *testing.T) {
-	resolve := func(uid string, revision int) error {
+	resolve := func(uid string, target changelog.Target) error {
 		r := newResolverCase()
 		r.Reader.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
 		r.Checkpoint.FromPrefix = "/old/"
@@ -26,14 +26,16 @@ func TestAnAPIServerThatStartsAfterTheWipeDoesNotReviveAPredecessor(t *testing.T
 			{changelogtest.Put("/old/namespaces/kube-system", "v", 3, 1)},
 			{changelogtest.Put("/old/clusterroles/cluster-admin", "v", 4, 1)},
 		}
-		r.Target = changelog.Target{Time: timeOfRevision(revision)}
+		r.Target = target
 		_, err := r.Resolve(t.Context())
 		return err
 	}
 
-	err := resolve("old", 4)
+	at := func(revision int) changelog.Target { return changelog.Target{Time: timeOfRevision(revision)} }
+	err := resolve("old", at(4))
 	require.Equal(t, backupsv1alpha1.ReasonPrefixNotFound, fault.ReasonOf(err, ""))
 	require.ErrorContains(t, err, "deleted after")
-	require.NoError(t, resolve("old", 1))
-	require.NoError(t, resolve("other", 4), "a successor may have had that schema too")
+	require.NoError(t, resolve("old", at(1)))
+	require.NoError(t, resolve("other", at(4)), "a successor may have had that schema too")
+	require.ErrorContains(t, resolve("other", changelog.Target{Latest: true}), "deleted after")
 }

@@ -36,7 +36,7 @@ func (f fakeRevisions) Resolve(
 ) (point location.LogPoint, _ error) {
 	for i, events := range f {
 		revision := changelog.Revision{Number: int64(i + 1), Received: timeOfRevision(i + 1), Events: events}
-		if revision.Number > target.Revision && revision.Received.After(target.Time) {
+		if !target.Latest && revision.Number > target.Revision && revision.Received.After(target.Time) {
 			break
 		}
 		if err := each(revision); err != nil {
