@@ -314,6 +314,14 @@ func lostCheckpointCases() []decideCase {
 			rule:     "AwaitPreviousCluster", verb: statemachine.Wait, reason: backupsv1alpha1.ReasonWaitingForDeletion,
 		},
 		{
+			name: "a live restore does not start over",
+			observed: with(started(), func(s *state.Observed) {
+				s.Request.Live = true
+				s.Job.HadCheckpoint = true
+			}),
+			rule: "CheckpointLost", verb: statemachine.Fail, action: "AbandonWrite", reason: backupsv1alpha1.ReasonWriteUnfinished,
+		},
+		{
 			name: "the deletion hangs after the checkpoint was deleted",
 			observed: with(deleting, func(s *state.Observed) {
 				s.Now = now.Add(2 * time.Hour)

@@ -1,7 +1,10 @@
 package restorejob
 
 import (
+	"context"
 	"fmt"
+	"math"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,6 +15,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -173,6 +178,38 @@ func TestNoKeyIsWrittenWithoutTheControlPlaneOrTheSafetyBackup(t *testing.T) {
 			require.Equal(t, 300, in.keys.count(t, "bad"))
 		})
 	}
+}
+
+func TestALiveRestoreThatLosesItsCheckpointFailsAndTheNextOneCompletesIt(t *testing.T) {
+	t.Parallel()
+	in := newIncident(t)
+	var refuseWrites atomic.Bool
+	refuseWrites.Store(true)
+	in.beforeTx = func(string) error {
+		if refuseWrites.Load() {
+			return context.DeadlineExceeded
+		}
+		return nil
+	}
+	in.start(noSafety)
+	in.runUntilReason("r", backupsv1alpha1.ReasonWriting)
+	store := &checkpoint.Store{Client: in.admin, Namespace: controllerNamespace}
+	require.NoError(t, store.Delete(t.Context(), checkpoint.Name(in.job("r").UID)))
+
+	job := in.finish("r")
+
+	require.Equal(t, "False/"+backupsv1alpha1.ReasonWriteUnfinished, condition(job, "Ready"), job.Status.Message)
+	require.Contains(t, job.Status.Message, "checkpoint was deleted")
+	require.Zero(t, in.replicas())
+	locks := lock.Store{Leases: in.admin}
+	released, err := locks.Get(t.Context(), in.ns, "etcd")
+	require.NoError(t, err)
+	require.True(t, released.HalfWritten(in.controlPlaneNS+"/kube", time.Time{}, time.Now().Add(time.Hour), math.MaxInt64))
+
+	refuseWrites.Store(false)
+	require.NoError(t, in.admin.Delete(t.Context(), job))
+	in.start(noSafety)
+	in.succeed()
 }
 
 func TestNoUndoNamesASafetyBackupThatWasDeleted(t *testing.T) {

@@ -123,6 +123,8 @@ type Job struct {
 	// StartedAt is zero before the start.
 	StartedAt time.Time
 
+	// HadCheckpoint reports that this very job has saved a checkpoint, and is no dry run.
+	HadCheckpoint bool
 	// CapturedDigest is the checkpoint's digest if the Captured condition is up to date, and empty otherwise.
 	CapturedDigest string
 	// Deleted reports that the condition Deleted exists, whatever its status. It does not mean that the job is deleted.

@@ -59,6 +59,7 @@ func ObserveJob(job *backupsv1alpha1.RestoreJob) state.Job {
 		if runAs == string(job.UID) {
 			// The job has begun. It removes its finalizer only after it has ended.
 			facts.Ran = !facts.Finalizer
+			facts.HadCheckpoint = meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionCaptured) != nil
 		} else {
 			facts.CopyOf = runAs
 		}

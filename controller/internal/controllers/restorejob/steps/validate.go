@@ -15,6 +15,7 @@ import (
 // undo. Rules about the cluster wait until the job is first in the queue, since the restore ahead of it may be
 // replacing the cluster.
 var ValidateRules = []Rule{
+	lostCheckpointRule,
 	{
 		// These rules apply only without a checkpoint. If the job has the condition Deleted nevertheless, it began to
 		// delete the cluster and then lost its checkpoint. This rule skips such a job, because "nothing was changed"
