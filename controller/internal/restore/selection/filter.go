@@ -38,8 +38,8 @@ type Filter struct {
 	dependents map[kube.Ref]bool
 	// standalone is true if the undeleted object has no owner and no dependent, and its return affects no other object.
 	standalone bool
-	// acceptsEmptyTypes is true if a selected type need not have objects in the snapshot.
-	acceptsEmptyTypes bool
+	// undoes is true if the snapshot has the state before an earlier restore. A selected type need not have objects in it.
+	undoes bool
 	// unrelated are the ranges of keys that the restore need not read, in order.
 	unrelated []keyRange
 }

@@ -140,3 +140,16 @@ func TestAControlPlaneBeyondTheMemoryLimitIsRefused(t *testing.T) {
 	require.Equal(t, "passed", refusalOf(run(t, only("shop"), k, k, 1100*nodeBytes)))
 	require.Regexp(t, "^SelectionUnchecked: .*too many objects", refusalOf(run(t, only("shop"), k, k, 900*nodeBytes)))
 }
+
+func TestARefusedUndoNamesTheStepThatWorks(t *testing.T) {
+	before := Encode(t, false, Objects{Namespace("shop")})
+	refusal := func(selected string) string {
+		_, refusal, err := ResolveUndo(only(selected), before, Prefix)
+		require.NoError(t, err)
+		return refusalOf(Findings{Refusal: refusal})
+	}
+	require.Contains(t, refusal("- crd,wd"), "write its full name")
+	require.Equal(t, "passed", refusal("- crd,widgets.a.io"))
+	require.Contains(t, refusal("shop,created"), "delete that namespace, and leave it out")
+	require.Equal(t, "passed", refusal("shop"))
+}

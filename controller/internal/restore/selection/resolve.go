@@ -28,7 +28,7 @@ func Resolve(s checkpoint.Selection, snapshot kube.Snapshot, prefix string) (*Fi
 // ResolveUndo is like Resolve, for the state before an earlier restore. It accepts a type without objects, because that
 // restore may have brought all of them back.
 func ResolveUndo(s checkpoint.Selection, snapshot kube.Snapshot, prefix string) (*Filter, *checkpoint.Refusal, error) {
-	return resolve(&Filter{prefix: prefix, acceptsEmptyTypes: true}, s, snapshot)
+	return resolve(&Filter{prefix: prefix, undoes: true}, s, snapshot)
 }
 
 func resolve(f *Filter, s checkpoint.Selection, snapshot kube.Snapshot) (*Filter, *checkpoint.Refusal, error) {
@@ -85,6 +85,10 @@ func (f *Filter) checkNamespaceInSnapshot(snapshot kube.Snapshot, name string) (
 			suggestion = fmt.Sprintf(" (it has %s)", kube.Printable(r.Name))
 		}
 	}
+	if f.undoes {
+		return refuseNotFound("spec.options.onlyNamespaces: the snapshot has no namespace %s%s. "+
+			"To undo the restore that has created it, delete that namespace, and leave it out here", name, suggestion), nil
+	}
 	return refuseNotFound(
 		"spec.options.onlyNamespaces: the snapshot has no namespace %s%s. "+
 			"If it was deleted before, restore an earlier time or Backup: "+
@@ -103,7 +107,7 @@ func (f *Filter) selectResources(snapshot kube.Snapshot, typeNames []string) (*c
 
 	// The restore that is undone may have created a type together with its CRD. Its undo then has the type's full name.
 	isDefinitions := func(typeName string) bool { return resources.BuiltIn(typeName) == kube.Definitions }
-	acceptsUndefinedTypes := f.acceptsEmptyTypes && slices.ContainsFunc(typeNames, isDefinitions)
+	acceptsUndefinedTypes := f.undoes && slices.ContainsFunc(typeNames, isDefinitions)
 
 	for _, typeName := range typeNames {
 		candidates, err := f.resourcesNamed(typeName, maps.Keys(usages), snapshot)
@@ -112,6 +116,10 @@ func (f *Filter) selectResources(snapshot kube.Snapshot, typeNames []string) (*c
 		}
 		if len(candidates) == 0 && acceptsUndefinedTypes && isFullCustomName(typeName) {
 			candidates = []string{typeName}
+		}
+		if len(candidates) == 0 && acceptsUndefinedTypes {
+			return refuseNotFound(resourceOption+"the snapshot has no type %q. To undo the restore that has created it, "+
+				"write its full name, as 'kubectl get crd' shows it", typeName), nil
 		}
 		if len(candidates) == 0 {
 			return refuseNotFound(resourceOption+"the snapshot has no type %q. %s",
@@ -222,7 +230,7 @@ func (f *Filter) checkResource(resource string, usage resourceUsage) *checkpoint
 			"Restore them separately, without spec.options.onlyNamespaces, or set spec.options.addOnly", name)
 	}
 
-	if !usage.inSelectedNamespace && !f.acceptsEmptyTypes {
+	if !usage.inSelectedNamespace && !f.undoes {
 		selected := checkpoint.Selection{OnlyNamespaces: f.namespaces, OnlyResources: []string{name}}
 		description := selected.Objects() // For example "secrets in namespace shop".
 		return refuseNotFound(resourceOption+"the snapshot has no %s. "+
