@@ -47,3 +47,10 @@ var readyStates = []string{"Ready", "WriteLimited"}
 func IsReady(p *kamajiv1alpha1.TenantControlPlane) bool {
 	return p.DeletionTimestamp.IsZero() && slices.Contains(readyStates, p.Status.Kubernetes.Version.Status)
 }
+
+// WasNeverReady reports whether a control plane is waiting for its first API server. Kamaji records the version only
+// once one is ready.
+func WasNeverReady(p *kamajiv1alpha1.TenantControlPlane) bool {
+	version := p.Status.Kubernetes.Version
+	return version.Version == "" && slices.Contains([]string{"Provisioning", "NotReady"}, version.Status)
+}

@@ -21,7 +21,7 @@ import (
 )
 
 // judge returns the entries, and marks each control plane that is not whole in the running etcd. If etcd cannot be read,
-// it marks none, and a restore judges the snapshot when it reads it.
+// it marks only those that have never been ready, and a restore judges the snapshot when it reads it.
 func (m Manager) judge(
 	ctx context.Context, object *unstructured.Unstructured, cluster *etcdv1alpha2.EtcdCluster, found foundControlPlanes,
 ) backupstrategy.ControlPlanes {
@@ -38,7 +38,7 @@ func (m Manager) judge(
 	})
 	if err != nil {
 		log.FromContext(ctx).Error(err, "the Backup will not record whether its control planes are whole", "cluster", cluster.Name)
-		return found.entries
+		return found.judgedByState()
 	}
 	return judged
 }
@@ -63,6 +63,17 @@ func (f foundControlPlanes) judgedBy(list func(from, to []byte) iter.Seq2[[]byte
 		judged[i].Starting = !whole && !life.IsReady(&f.planes[i])
 	}
 	return judged, nil
+}
+
+// judgedByState takes a control plane that has never been ready as still starting, which also requests another snapshot.
+func (f foundControlPlanes) judgedByState() backupstrategy.ControlPlanes {
+	judged := slices.Clone(f.entries)
+	for i, entry := range f.entries {
+		if f.isJudged(entry) && life.WasNeverReady(&f.planes[i]) {
+			judged[i].NotWhole, judged[i].Starting = true, true
+		}
+	}
+	return judged
 }
 
 // withKeys calls the ready members in turn, as an administrator, until a call succeeds.

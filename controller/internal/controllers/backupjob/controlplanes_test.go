@@ -137,11 +137,25 @@ func TestAControlPlaneThatKamajiIsCopyingIntoTheEtcdCountsAsHalfRestored(t *test
 	require.Equal(t, []string{s.namespace + "/arriving"}, controlPlanes.HalfRestored())
 }
 
+func TestABackupRecordsTheOverridesOfAControlPlane(t *testing.T) {
+	s := newFixture(t)
+	s.dataStore()
+	overrides := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"dataStoreOverrides":[{"resource":"/pods","dataStore":"fast"}]}}`))
+	require.NoError(t, s.Patch(t.Context(), s.tenantControlPlane("prod", 2, nil), overrides))
+	s.backUp("nightly")
+
+	require.Contains(t, s.backup("nightly").Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes], `"overrides":{"/pods":"fast"}`)
+}
+
 func TestABackupRecordsTheControlPlanesThatAreNotWhole(t *testing.T) {
 	s := newFixture(t)
 	s.dataStore()
-	for name, state := range map[string]string{"whole": "NotReady", "starting": "NotReady", "wiped": "Ready"} {
-		status := fmt.Sprintf(`{"status":{"kubernetesResources":{"version":{"status":%q}}}}`, state)
+	for name, version := range map[string]string{
+		"whole":    `{"status":"NotReady","version":"v1.34.0"}`,
+		"starting": `{"status":"NotReady"}`,
+		"wiped":    `{"status":"Ready"}`,
+	} {
+		status := fmt.Sprintf(`{"status":{"kubernetesResources":{"version":%s}}}`, version)
 		patch := client.RawPatch(types.MergePatchType, []byte(status))
 		require.NoError(t, s.Status().Patch(t.Context(), s.tenantControlPlane(name, 2, nil), patch))
 	}
@@ -163,5 +177,5 @@ func TestABackupRecordsTheControlPlanesThatAreNotWhole(t *testing.T) {
 	keys.err = errors.New("permission denied")
 	s.r.Etcd = healthyEtcd{keys: keys}
 	s.backUp("unread")
-	require.Equal(t, []string{"starting false false", "whole false false", "wiped false false"}, flags("unread"))
+	require.Equal(t, []string{"starting true true", "whole false false", "wiped false false"}, flags("unread"))
 }
