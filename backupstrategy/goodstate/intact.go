@@ -21,7 +21,8 @@ func LastIntact(
 		for _, listed := range s.listed {
 			rank := s.AsRestored(listed.UID)
 			isLater := !found || newestFirst(rank, lastRank) < 0
-			if isLater && rank.Flaw == "" && Intact(listed) && matches(listed) {
+			isGood := rank.Flaw == "" && Intact(listed)
+			if isLater && isGood && matches(listed) {
 				last, lastRank, entry, found = s, rank, listed, true
 			}
 		}

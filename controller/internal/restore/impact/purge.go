@@ -54,7 +54,8 @@ func (s Survey) isPurgeable(plane controlPlane) bool {
 	lacksEvidence := func(owner life.Identity) bool { return !slices.Contains(s.findings.DeletedUIDs, owner.UID) }
 	deletionWasSeen := !slices.ContainsFunc(s.ownersOf(plane.root), lacksEvidence)
 	// Unless it has lost data, an etcd without the keys is itself the evidence.
-	return deletionWasSeen || s.wasVacant(plane) && s.continuesBackup()
+	etcdShowsDeletion := s.wasVacant(plane) && s.continuesBackup()
+	return deletionWasSeen || etcdShowsDeletion
 }
 
 // isUnwanted reports whether nothing speaks for keeping a prefix of the snapshot: its owners are gone, no other control

@@ -143,7 +143,8 @@ func (s *Syncer) isProtectedByResource(change keyspace.Change, relativeKey []byt
 		return !ofOtherProgram && !s.inheritsFromPredecessor(change)
 	case resources.CreatedOnly:
 		ofOtherProgram := bytes.HasPrefix(relativeKey, []byte("nodes"))
-		return !ofOtherProgram && (change.Verdict != keyspace.Appears || s.machinesGone)
+		mayBeCreated := change.Verdict == keyspace.Appears && !s.machinesGone
+		return !ofOtherProgram && !mayBeCreated
 	default:
 		return false
 	}

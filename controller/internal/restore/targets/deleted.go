@@ -59,9 +59,11 @@ func (r Resolver) backupsShowDeletion(backups []backupsv1alpha1.Backup, owner li
 			servedBy[cluster] = true
 		}
 
-		hasLeft := servedBy[cluster] && listed.Recorded() && !isListed && !listed.HasSchema(owner.Schema)
+		prefixIsUnused := listed.Recorded() && !isListed && !listed.HasSchema(owner.Schema)
+		hasLeft := servedBy[cluster] && prefixIsUnused
+		showsDeletion := entry.Deleting || hasLeft
 		isLater := !backup.Spec.TakenAt.Time.Before(r.Checkpoint.DataAt())
-		if isLater && (entry.Deleting || hasLeft) {
+		if isLater && showsDeletion {
 			return true
 		}
 	}
@@ -88,7 +90,8 @@ func (r Resolver) deletedInLog(ctx context.Context, backups []backupsv1alpha1.Ba
 		wipes.Observe(revision)
 		for _, event := range revision.Events {
 			schema, path := changelogstate.SplitKey(event.Key)
-			if revision.Number <= restored && !event.Deleted && len(path) > 0 && life.ProvesWhole(path[1:]) {
+			makesWhole := !event.Deleted && len(path) > 0 && life.ProvesWhole(path[1:])
+			if makesWhole && revision.Number <= restored {
 				lastStart[backupstrategy.Schema(schema)] = revision.Number
 			}
 		}

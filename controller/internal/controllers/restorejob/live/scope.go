@@ -89,7 +89,8 @@ func prefixesOverlap(a, b string) bool { return strings.HasPrefix(a, b) || strin
 func hasKeysIn(controlPlane *kamajiv1alpha1.TenantControlPlane, stores []string) bool {
 	storage := controlPlane.Status.Storage
 	overridesHere, _ := kamaji.OverridesIn(controlPlane, stores)
-	return storage.Setup.Schema != "" && (slices.Contains(stores, storage.DataStoreName) || len(overridesHere) > 0)
+	usesStores := slices.Contains(stores, storage.DataStoreName) || len(overridesHere) > 0
+	return storage.Setup.Schema != "" && usesStores
 }
 
 // askedFor reports whether the options name a control plane, with or without its namespace, or give its exact prefix.

@@ -28,7 +28,8 @@ func (rc *Context) replacesGoodState() bool {
 	cp := rc.Checkpoint
 	ofRequest := rc.Job.Annotations[backupsv1alpha1.AnnotationGeneratedJob] == rc.Job.Name
 	ofRecover := metav1.HasAnnotation(rc.Job.ObjectMeta, backupsv1alpha1.AnnotationRecovery)
-	if cp.DryRun || cp.RequireUnmodified || ofRequest || ofRecover {
+	restoresNewestData := cp.RequireUnmodified || ofRequest
+	if cp.DryRun || restoresNewestData || ofRecover {
 		return false
 	}
 	ofOtherClient := cp.Live() && cp.ControlPlane == "" && !cp.AllControlPlanes()
@@ -62,7 +63,8 @@ func recordNewestState(ctx context.Context, rc *Context) error {
 		return err
 	}
 	// A change log does not end the problem of a half-restored Backup.
-	if len(scope) > 0 && (!logged || newestIsHalfRestored(backups, scope)) {
+	needsRun := !logged || newestIsHalfRestored(backups, scope)
+	if len(scope) > 0 && needsRun {
 		if err := rc.warnIfRefused(rc.requestRun(ctx, scope)); err != nil {
 			return err
 		}

@@ -60,7 +60,8 @@ func (rc *Context) findUndo(ctx context.Context) *report.Undo {
 
 	undo := scopeOfUndo(cp)
 	newlyWhole := changesOf(cp).NewlyWhole
-	if cp.AllControlPlanes() && (len(newlyWhole) > 0 || !rc.restoredEveryControlPlane(ctx)) {
+	undoCoversAll := func() bool { return len(newlyWhole) == 0 && rc.restoredEveryControlPlane(ctx) }
+	if cp.AllControlPlanes() && !undoCoversAll() {
 		// The previous state has the skipped control planes too, and its restore would rewind them. It would be refused
 		// for one that was not whole.
 		undo.Scopes = nil
@@ -218,7 +219,8 @@ func (rc *Context) baseOfUndoRevision(ctx context.Context) (_ string, stored boo
 		base, usable := changelogstate.SnapshotOf(&backups.Items[i])
 		ofCurrentWindow := base.LogID == logs.Logs.Open.Head.LogID && base.Cause == ""
 		readable := !base.Untrusted && !logs.FailedAudit(base.LogID, base.Revision, cp.UndoRevision)
-		if usable && ofCurrentWindow && readable && rc.leadsToCompleteState(&backups.Items[i]) {
+		isCandidate := usable && ofCurrentWindow && readable
+		if isCandidate && rc.leadsToCompleteState(&backups.Items[i]) {
 			bases = append(bases, base)
 		}
 	}

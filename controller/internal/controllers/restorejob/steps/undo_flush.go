@@ -48,7 +48,10 @@ var AwaitUndoRules = []Rule{
 // back up, and an error only ends the wait.
 func ObserveUndo(ctx context.Context, rc *Context) error {
 	s, cp := rc.State, rc.Checkpoint
-	if !restoredData(s) || state.Terminal(s) || cp.UndoRevision == 0 || cp.Undeletes() {
+	if !restoredData(s) || state.Terminal(s) {
+		return nil
+	}
+	if undoesByRevision := cp.UndoRevision != 0 && !cp.Undeletes(); !undoesByRevision {
 		return nil
 	}
 	timeLeft := cp.Outcome.At.Add(maxUndoWait).Sub(s.Now)
