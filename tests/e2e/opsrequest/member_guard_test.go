@@ -70,14 +70,21 @@ func TestMembersThatAllCrashKeepTheirData(t *testing.T) {
 	repair()
 
 	t.Log("scaling to zero still removes two members")
-	for _, replicas := range []int32{0, 1} {
-		cluster, err := tenant.Cluster(ctx)
-		require.NoError(t, err)
-		scale := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, replicas))
-		require.NoError(t, tenant.Client.Patch(ctx, cluster, scale))
-		scaled := func() bool { return cluster.Status.ReadyMembers == replicas }
-		require.NoError(t, tenant.Await(ctx, cluster.Name, cluster, 2*time.Minute, scaled))
+	cluster, err := tenant.Cluster(ctx)
+	require.NoError(t, err)
+	scale := func(replicas int) {
+		patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, replicas))
+		require.NoError(t, tenant.Client.Patch(ctx, cluster, patch))
 	}
+	scale(0)
+	// The number of ready members can also be zero for a moment after the restart, as during an election.
+	require.NoError(t, tenant.Await(ctx, cluster.Name, cluster, 2*time.Minute, func() bool {
+		available := meta.FindStatusCondition(cluster.Status.Conditions, etcdv1alpha2.ConditionAvailable)
+		return available != nil && available.Reason == etcdv1alpha2.ReasonPaused
+	}))
+	scale(1)
+	_, err = tenant.AwaitWhole(ctx, 1, 2*time.Minute)
+	require.NoError(t, err)
 	require.Len(t, membersOf(t, tenant), 1)
 	got, err := harness.ReadKeys(ctx, stage.Login(t, tenant))
 	require.NoError(t, err)
