@@ -75,7 +75,7 @@ func writesSucceedAfterRestore(t *testing.T) {
 // deleted until then.
 func restoredMemberStartsWithoutSnapshot(t *testing.T) {
 	ctx := t.Context()
-	tenant := stage.Tenant(t, platform, "drained", time.Hour, harness.Quick(1))
+	tenant := stage.Application(t, platform, "drained")
 	c := stage.Login(t, tenant)
 	want := write(t, c, "good")
 	message := backUpAndRestore(t, tenant)

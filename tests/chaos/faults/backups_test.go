@@ -47,7 +47,7 @@ func createQuota(t *testing.T, namespace string, name corev1.ResourceName, value
 
 // Each attempt acquires and releases a lock, which triggers a reconcile of both jobs. That must not bypass the backoff.
 func rejectedSnapshotBacksOff(t *testing.T, c *harness.Controller) {
-	tenant := stage.Tenant(t, platform, "full", time.Hour, harness.Quick(1))
+	tenant := stage.Application(t, platform, "full")
 	createQuota(t, tenant.Namespace, "count/etcdsnapshots.etcd-operator.cozystack.io", "0")
 	for _, name := range []string{"b1", "b2"} {
 		_, err := tenant.Backup(t.Context(), name)
@@ -66,7 +66,7 @@ func rejectedSnapshotBacksOff(t *testing.T, c *harness.Controller) {
 // When a job ends, only the next one in the queue may be updated.
 func queuedJobsAreNotRewritten(t *testing.T) {
 	const jobs = 8
-	tenant := stage.Tenant(t, platform, "queue", time.Hour, harness.Quick(1))
+	tenant := stage.Application(t, platform, "queue")
 	changes, err := platform.Client.Watch(t.Context(), &backupsv1alpha1.BackupJobList{}, client.InNamespace(tenant.Namespace))
 	require.NoError(t, err)
 	defer changes.Stop()

@@ -115,7 +115,7 @@ func storeRefusesOnlyTheRollback(t *testing.T) {
 }
 
 func storeRefusesIfMatch(t *testing.T) {
-	tenant := stage.Tenant(t, platform, "conditional", time.Hour, harness.Quick(1))
+	tenant := stage.Application(t, platform, "conditional")
 	etcd := stage.Login(t, tenant)
 	for i := range 6 {
 		_, err := etcd.Put(t.Context(), fmt.Sprint("/registry/large/", i), strings.Repeat("x", 1<<20))
@@ -164,7 +164,7 @@ func quotaIsExactlyFull(t *testing.T) {
 
 func createRequest(t *testing.T, tenant *harness.Tenant, spec opsv1alpha1.EtcdOpsRequestSpec) *opsv1alpha1.EtcdOpsRequest {
 	t.Helper()
-	spec.ClusterRef.Name = harness.ReleaseName
+	spec.ClusterRef.Name = tenant.EtcdName()
 	spec.BackupClassName = "etcd-s3"
 	request := &opsv1alpha1.EtcdOpsRequest{
 		Namespace: tenant.Namespace, GenerateName: "request-",
@@ -214,14 +214,14 @@ func quorumRecoveryIsBlocked(t *testing.T) {
 func migrationIsBlocked(t *testing.T) {
 	class := &storagev1.StorageClass{Name: "moved", Provisioner: "cozy-etcd.test/loopback"}
 	create(t, class)
-	tenant := stage.Tenant(t, platform, "moving", time.Hour, harness.Quick(1))
+	tenant := stage.Application(t, platform, "moving")
 	before := clusterUID(t, tenant)
 	controlPlane := stage.ControlPlane(t, tenant, "kube", "registry")
 	generation := controlPlane.Generation
 	migration := opsv1alpha1.EtcdOpsRequestSpec{
 		Type:             opsv1alpha1.StorageMigration,
 		StorageMigration: &opsv1alpha1.StorageMigrationSpec{StorageClassName: class.Name},
-		Confirm:          tenant.Namespace + "/" + harness.ReleaseName,
+		Confirm:          tenant.Namespace + "/" + tenant.EtcdName(),
 	}
 
 	unblockPods := stage.Inject(t, tenant, etcdoperator.Plan{BlockStore: everyPod})
@@ -256,7 +256,7 @@ func migrationIsBlocked(t *testing.T) {
 func migrationIsCancelled(t *testing.T) {
 	class := &storagev1.StorageClass{Name: "unused", Provisioner: "cozy-etcd.test/loopback"}
 	create(t, class)
-	tenant := stage.Tenant(t, platform, "staying", time.Hour, harness.Quick(1))
+	tenant := stage.Application(t, platform, "staying")
 	controlPlane := stage.ControlPlane(t, tenant, "kube", "registry")
 	generation := controlPlane.Generation
 
@@ -264,7 +264,7 @@ func migrationIsCancelled(t *testing.T) {
 	request := createRequest(t, tenant, opsv1alpha1.EtcdOpsRequestSpec{
 		Type:             opsv1alpha1.StorageMigration,
 		StorageMigration: &opsv1alpha1.StorageMigrationSpec{StorageClassName: class.Name},
-		Confirm:          tenant.Namespace + "/" + harness.ReleaseName,
+		Confirm:          tenant.Namespace + "/" + tenant.EtcdName(),
 	})
 	checking := func() bool { return strings.Contains(request.Status.Message, "can download the snapshot") }
 	require.NoError(t, tenant.Await(t.Context(), request.Name, request, waitTimeout, checking), request.Status.Message)

@@ -25,15 +25,15 @@ import (
 )
 
 func releaseOf(tenant *harness.Tenant) *fluxv2.HelmRelease {
-	return &fluxv2.HelmRelease{Namespace: tenant.Namespace, Name: harness.ReleaseName}
+	return &fluxv2.HelmRelease{Namespace: tenant.Namespace, Name: tenant.Release()}
 }
 
 // Keys written while the restore waits for Flux survive a rollback.
 func fluxIsBusy(t *testing.T) {
 	tenant, c, _ := backedUp(t, "busy")
-	entered, release := platform.Flux.Hold(tenant.Namespace, harness.ReleaseName)
+	entered, release := platform.Flux.Hold(tenant.Namespace, tenant.Release())
 	defer release()
-	go func() { _ = platform.Flux.ForceReconcile(context.Background(), tenant.Namespace, harness.ReleaseName) }()
+	go func() { _ = platform.Flux.ForceReconcile(context.Background(), tenant.Namespace, tenant.Release()) }()
 	<-entered
 	clearFault := hold(t, restored, tenant.Namespace)
 	job := restore(t, tenant, "r1", nil)

@@ -23,7 +23,7 @@ import (
 // The running members were admitted before these limits existed, and without the restore container. New members would be rejected or
 // OOM-killed.
 func namespaceWouldRejectMembers(t *testing.T) {
-	tenant := stage.Tenant(t, platform, "narrow", time.Hour, harness.Quick(1))
+	tenant := stage.Application(t, platform, "narrow")
 	etcd := stage.Login(t, tenant)
 	for i := range 66 {
 		_, err := etcd.Put(t.Context(), fmt.Sprintf("/registry/large/%02d", i), strings.Repeat("x", 1<<20))

@@ -95,7 +95,7 @@ func runParallel(t *testing.T, tests map[string]func(*testing.T)) {
 // backedUp creates a tenant with one Backup, "b1", and returns the keys in it.
 func backedUp(t *testing.T, namespace string) (*harness.Tenant, *clientv3.Client, harness.Keys) {
 	t.Helper()
-	tenant := stage.Tenant(t, platform, namespace, time.Hour, harness.Quick(1))
+	tenant := stage.Application(t, platform, namespace)
 	c := stage.Login(t, tenant)
 	saved := write(t, c, "good")
 	backUp(t, tenant, "b1")

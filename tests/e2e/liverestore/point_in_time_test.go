@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -56,6 +57,7 @@ func startLog(t *testing.T, tenant *harness.Tenant) logged {
 	plan, err := harness.Example(platform.Root, "backup", "plan-change-log.yaml")
 	require.NoError(t, err)
 	plan[0].SetNamespace(l.Namespace)
+	require.NoError(t, unstructured.SetNestedField(plan[0].Object, tenant.EtcdName(), "spec", "applicationRef", "name"))
 	require.NoError(t, platform.Client.Create(t.Context(), plan[0]))
 	t.Cleanup(func() { require.NoError(t, platform.Client.Delete(context.Background(), plan[0])) })
 	return l

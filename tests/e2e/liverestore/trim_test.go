@@ -29,7 +29,7 @@ const day = 24 * time.Hour
 func TestTheOldestMomentOfATrimmedLogIsRestored(t *testing.T) {
 	stage.Controller(t, platform)
 	t.Cleanup(func() { require.NoError(t, platform.SetRetentionClock(0)) })
-	tenant := stage.Tenant(t, platform, "trimmed", time.Hour, harness.Quick(1))
+	tenant := stage.Application(t, platform, "trimmed")
 	l := startLog(t, tenant)
 	plan := &backupsv1alpha1.Plan{Namespace: l.Namespace, Name: "continuous"}
 	l.patch(plan, `{"metadata":{"annotations":{"cozy-etcd.io/changeLog.retention":"1d"}}}`)

@@ -33,7 +33,7 @@ func TestTasksRunInWorkerJobs(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, platform.InstallBackupClass(context.Background())) })
 	stage.Controller(t, platform, harness.AllInJobs)
 
-	blocked := stage.Tenant(t, platform, "workers-blocked", time.Hour, harness.Quick(1))
+	blocked := stage.Application(t, platform, "workers-blocked")
 	stage.Backup(t, blocked, "b")
 	var scheduled sync.Map // the purposes of the other tenant's workers
 	t.Cleanup(platform.Operator.Faults.Inject(harness.SystemNamespace, etcdoperator.Plan{Unschedulable: func(pod *corev1.Pod) bool {
@@ -58,7 +58,7 @@ func TestTasksRunInWorkerJobs(t *testing.T) {
 	class.Spec.Strategies[0].Parameters[verificationpolicy.ParameterLevel] = backupsv1alpha1.VerificationRestorable
 	require.NoError(t, platform.Client.Update(ctx, class))
 	t.Cleanup(func() { require.NoError(t, platform.Client.Delete(context.Background(), class)) })
-	tenant := stage.Tenant(t, platform, "workers", time.Hour, harness.Quick(1))
+	tenant := stage.Application(t, platform, "workers")
 	stage.ControlPlane(t, tenant, "kube", "registry")
 	require.NoError(t, harness.WriteAdminRole(ctx, stage.Login(t, tenant), "/registry"))
 	require.NoError(t, harness.Write(ctx, stage.Login(t, tenant), "/registry", "good", 10))
