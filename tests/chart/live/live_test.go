@@ -79,6 +79,7 @@ func TestChartOnARealAPIServer(t *testing.T) {
 		"Cozystack's tenant":    changesTheChartOfATenant,
 		"reserved values":       refusesOnlyNewReservedValues,
 		"platform upgrades":     keepsOurChartThroughPlatformUpgrades,
+		"rebuild":               keepsARecreatedApplicationStopped,
 		"own etcd":              keepsTheRaisedSettingsOfAnOwnEtcd,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, f) })

@@ -27,6 +27,7 @@ var policies = map[string]admissionv1.ValidationAction{
 	"etcd-controller-writes":     admissionv1.Deny,
 	"etcd-in-use":                admissionv1.Deny,
 	"etcd-member-deletion":       admissionv1.Deny,
+	"etcd-rebuild":               admissionv1.Deny,
 	"etcd-versions":              admissionv1.Deny,
 	"etcd-restore-fence":         admissionv1.Deny,
 	"etcd-restore-credentials":   admissionv1.Deny,

@@ -64,7 +64,7 @@ func (r *rebuild) describe(options restoreOptions) string {
 }
 
 // createApplication creates the Secrets, which Cozystack would otherwise generate, and then the application. That has
-// zero replicas, so it does not start empty even if the controller stops now.
+// zero replicas, and the policy etcd-rebuild keeps them, so it does not start empty even if the controller stops now.
 func (rc *restoreContext) createApplication(ctx context.Context) error {
 	r := rc.rebuild
 	application, err := r.newApplication()
