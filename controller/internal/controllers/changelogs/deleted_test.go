@@ -5,10 +5,16 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
 func TestTheLogOfADeletedApplicationExpiresAlthoughItsBasesStay(t *testing.T) {
@@ -40,4 +46,20 @@ func TestTheLogOfADeletedApplicationExpiresAlthoughItsBasesStay(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, exists)
 	}
+}
+
+func TestNoLogIsTrimmedWhileTheDeletionOfAnApplicationHangs(t *testing.T) {
+	cluster := &etcdv1alpha2.EtcdCluster{Namespace: "tenant", Name: "kubernetes-prod-etcd"}
+	release := &fluxv2.HelmRelease{Namespace: "tenant", Name: "kubernetes-prod", Finalizers: []string{"example.com/hook"}}
+	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(cluster, release).Build()
+	r := &Reconciler{Common: depstest.New(c, nil, time.Now), Namespace: "system", RetentionNow: time.Now}
+	whyPaused := func() string {
+		rs, err := r.observeRetention(t.Context(), client.ObjectKeyFromObject(cluster))
+		require.NoError(t, err)
+		return rs.whyTrimmingPaused()
+	}
+
+	require.Empty(t, whyPaused())
+	require.NoError(t, c.Delete(t.Context(), release))
+	require.Equal(t, "its Kubernetes application is being deleted", whyPaused())
 }

@@ -26,6 +26,9 @@ type observedEtcd struct {
 	hasConfigMap bool
 	// cluster is nil if the application has no EtcdCluster.
 	cluster *unstructured.Unstructured
+	// applicationDeleted means that the Kubernetes application which owns the etcd is being deleted. Only retention
+	// reads it.
+	applicationDeleted bool
 	// plans are the application's Plans. The first Plan decides the log's destination, and takes the requested bases.
 	plans []planSettings
 	// backups share their maps with the cache, so these maps must not be modified.

@@ -245,7 +245,8 @@ func (e *observedEtcd) jobGivesBaseSoon(job *backupsv1alpha1.BackupJob) bool {
 		// that follows a restore may wait as long for its interval.
 		start, followsRestore := retentionpolicy.StartOfRestoredRun(job.Name, job.Spec.PlanRef.Name)
 		awaitsInterval := followsRestore && e.now.Before(start)
-		return job.Status.StartedAt != nil || (retentionpolicy.IsBaseName(job.Name) && !awaitsInterval)
+		startsSoon := retentionpolicy.IsBaseName(job.Name) && !awaitsInterval
+		return job.Status.StartedAt != nil || startsSoon
 	}
 }
 

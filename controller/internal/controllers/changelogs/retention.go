@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -131,6 +132,9 @@ func (r *Reconciler) observeRetention(ctx context.Context, key client.ObjectKey)
 	}
 	e.cluster, err = lineage.RunningCluster(ctx, r.Uncached, key.Namespace, key.Name)
 	if err != nil {
+		return nil, err
+	}
+	if e.applicationDeleted, err = cozystack.ApplicationIsBeingDeleted(ctx, r.Uncached, key); err != nil {
 		return nil, err
 	}
 	if err := r.observePlans(ctx, e); err != nil {
@@ -285,6 +289,9 @@ func (e *observedEtcd) whyTrimmingPaused() string {
 	}
 	if e.cluster == nil {
 		return "the etcd does not exist"
+	}
+	if e.applicationDeleted {
+		return "its Kubernetes application is being deleted"
 	}
 	return ""
 }

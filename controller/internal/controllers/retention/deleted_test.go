@@ -4,8 +4,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
 // ofDeletedApplication leaves the Backup b0 in an earlier lineage, with one more annotation, and a newer Backup.
@@ -33,4 +35,23 @@ func TestNoPlanShortensTheDateOfADeletedApplication(t *testing.T) {
 func TestTheRulesApplyToADeletedApplicationOnceItsSuccessorHasItsData(t *testing.T) {
 	s, _ := ofDeletedApplication(t, backupsv1alpha1.AnnotationReplaced, "true")
 	require.Equal(t, []string{"b0"}, s.enforce())
+}
+
+func TestNothingIsDeletedWhileTheDeletionOfAnApplicationHangs(t *testing.T) {
+	s := newFixture(t, keepOne)
+	s.replaceCluster(func(cluster *unstructured.Unstructured) { cluster.SetName("kubernetes-prod-etcd") })
+	s.plan.Spec.ApplicationRef.Name = "kubernetes-prod-etcd"
+	require.NoError(t, s.Update(t.Context(), s.plan))
+	release := fluxv2.WholeRelease()
+	release.SetNamespace(s.namespace)
+	release.SetName("kubernetes-prod")
+	release.SetFinalizers([]string{"example.com/hook"})
+	release.Object["spec"] = map[string]any{"interval": "1h", "chartRef": map[string]any{"kind": "HelmChart", "name": "kubernetes"}}
+	require.NoError(t, s.Create(t.Context(), release))
+	s.backups(2)
+	require.Equal(t, []string{"b1"}, s.enforce())
+
+	require.NoError(t, s.Delete(t.Context(), release))
+	s.run("during", s.now)
+	require.Empty(t, s.enforce())
 }

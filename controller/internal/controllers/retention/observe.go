@@ -15,6 +15,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -111,7 +112,12 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 	if err := rc.observeScope(ctx); err != nil {
 		return s, rc, err
 	}
-	s.ClusterGone = rc.scope.Cluster == nil
+	etcd := client.ObjectKey{Namespace: plan.Namespace, Name: plan.Spec.ApplicationRef.Name}
+	beingDeleted, err := cozystack.ApplicationIsBeingDeleted(ctx, rc.Uncached, etcd)
+	if err != nil {
+		return s, rc, err
+	}
+	s.ClusterGone = rc.scope.Cluster == nil || beingDeleted
 	deletesNothing := s.Policy == "" || s.DryRun || s.ClusterGone
 	if wasPaused(plan) && !deletesNothing {
 		s.EffectiveFrom = s.Now.Add(retentionpolicy.NoticePeriod)

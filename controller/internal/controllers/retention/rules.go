@@ -22,7 +22,8 @@ type Observed struct {
 	// Policy lists the rules of the policy. It is empty if the Plan has no policy.
 	Policy string
 	DryRun bool
-	// ClusterGone means that the application has no EtcdCluster.
+	// ClusterGone means that the application has no EtcdCluster, or that the Kubernetes application which owns it is
+	// being deleted.
 	ClusterGone bool
 	// Reported is the current message of the Retention condition.
 	Reported string
@@ -127,7 +128,7 @@ func dropCondition(Observed) Decision { return decide.Succeed("", "").With(Drop)
 
 func waitForCluster(s Observed) Decision {
 	return decide.Wait(s.untilNextReconcile(), backupsv1alpha1.ReasonApplicationNotFound,
-		"%s: nothing is deleted while the etcd does not exist: its Backups may be the only copy",
+		"%s: nothing is deleted while the etcd does not exist or is being deleted: its Backups may be the only copy",
 		s.announcement()).With(Pending)
 }
 

@@ -1,9 +1,16 @@
 package cozystack
 
 import (
+	"context"
+	"fmt"
 	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
 // OwnEtcdName returns the name that Cozystack gives to the own etcd of a Kubernetes application.
@@ -25,4 +32,23 @@ func ApplicationOfEtcdName(etcd string) string {
 		return ""
 	}
 	return application
+}
+
+// ApplicationIsBeingDeleted reports whether an etcd is the own etcd of a Kubernetes application whose deletion has begun.
+// That deletion can hang for days, while the etcd is backed up with whatever Cozystack has left of the cluster.
+func ApplicationIsBeingDeleted(ctx context.Context, r client.Reader, etcd client.ObjectKey) (bool, error) {
+	application := ApplicationOfEtcdName(etcd.Name)
+	key := client.ObjectKey{Namespace: etcd.Namespace, Name: ReleaseName(application)}
+	if application == "" || !backupsv1alpha1.PossibleName(key.Name) {
+		return false, nil
+	}
+	release := fluxv2.WholeRelease()
+	err := r.Get(ctx, key, release)
+	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("read HelmRelease %s: %w", key, err)
+	}
+	return release.GetDeletionTimestamp() != nil, nil
 }
