@@ -304,10 +304,11 @@ func (a Application) etcdProtection() protectionv1alpha1.Protection {
 		return protectionv1alpha1.ProtectionUnknown
 	}
 
-	onlyDoesNotFit := a.Etcd.Protection == protectionv1alpha1.NotRestorable &&
-		hasProblem(a.Etcd, string(protectionv1alpha1.NotRestorable))
+	notRestorable := a.Etcd.Protection == protectionv1alpha1.NotRestorable
+	onlyDoesNotFit := notRestorable && hasProblem(a.Etcd, string(protectionv1alpha1.NotRestorable))
 	// An unprotected part may be another control plane's, so the caller decides about it.
-	if onlyDoesNotFit || (a.Etcd.Protection == protectionv1alpha1.NotRestorable && isBackedUp(a.Etcd)) {
+	onlyLacksPart := notRestorable && isBackedUp(a.Etcd)
+	if onlyDoesNotFit || onlyLacksPart {
 		return protectionv1alpha1.Protected
 	}
 	return a.Etcd.Protection

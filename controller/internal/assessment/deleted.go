@@ -3,8 +3,13 @@ package assessment
 import (
 	"fmt"
 	"slices"
+	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -25,14 +30,16 @@ func (e *Etcd) concludeDeletedApplications() {
 	inUse := slices.ContainsFunc(e.controlPlanes, func(plane controlPlane) bool { return !plane.deleted })
 	hasCluster := e.Health != protectionv1alpha1.Missing
 	clusterIsBeingDeleted := !e.clusterCreatedAt.IsZero() && e.clusterCreatedAt.Before(last.DeletedAt.Time)
-	e.applicationGone = e.isGone(last) && !inUse && (!hasCluster || clusterIsBeingDeleted)
+	clusterGoesWithIt := !hasCluster || clusterIsBeingDeleted
+	e.applicationGone = e.isGone(last) && !inUse && clusterGoesWithIt
 
 	for _, instance := range e.goneInstances {
 		// The successor may have been deleted before it had a Backup.
 		isOnlyWayBack := e.applicationGone && instance == last
 		// Only the control plane was replaced, so the Plan's retention still applies to its Backups.
 		etcdRemains := instance.DeletedAt.IsZero() && instance.Lineages.Has(e.lineage)
-		if isOnlyWayBack || (!e.successorHasData(instance) && !etcdRemains) {
+		onlyInBackups := !e.successorHasData(instance) && !etcdRemains
+		if isOnlyWayBack || onlyInBackups {
 			e.DeletedApplications = append(e.DeletedApplications, instance.DeletedApplication)
 		}
 	}
@@ -80,6 +87,36 @@ func (e *Etcd) isOfDeletedApplication(lineage string) bool {
 		found = true
 	}
 	return found
+}
+
+// expiryWarning is how long before their expiry the data of a deleted application are reported, if a later application
+// of its name lacks them. It covers a weekend.
+const expiryWarning = 3 * 24 * time.Hour
+
+// expiryProblems reports data that are about to expire while a namesake runs without them. Git may have recreated the
+// application empty, so that its deletion went unnoticed.
+func (e *Etcd) expiryProblems() []problem {
+	if e.applicationGone {
+		return nil
+	}
+	for _, instance := range e.goneInstances {
+		expiresUnused := !instance.ExpiresAt.IsZero() && instance.ReturnedAs == ""
+		lineages := sets.List(instance.Lineages)
+		if !expiresUnused || len(lineages) == 0 || slices.ContainsFunc(lineages, e.isLineageReleased) {
+			continue
+		}
+		if !e.passed(instance.ExpiresAt.Add(-expiryWarning)) {
+			continue
+		}
+		message := fmt.Sprintf("%s, which the present one has not received. "+
+			"If they are no longer needed, add %s to the annotation %s of %s. Otherwise restore them.",
+			DescribeDeleted("An earlier Kubernetes application of this name", instance.DeletedApplication),
+			lineage.Short(lineages[0]), backupsv1alpha1.AnnotationReleaseLineages, e.planToEdit())
+		p := newProblem(protectionv1alpha1.ProblemEarlierLineage, message, RestoreCommand(instance.DeletedApplication)...)
+		p.Warning = true
+		return []problem{p}
+	}
+	return nil
 }
 
 // ApplicationIsGone reports whether this is the own etcd of a Kubernetes application that no longer exists.

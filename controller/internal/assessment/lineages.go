@@ -122,15 +122,11 @@ func (e *Etcd) lineageProblem(reason, cause, beforeRelease string, earlier []str
 		}
 	}
 
-	plan := "one of its Plans"
-	if len(e.Plans) > 0 {
-		plan = "Plan " + e.Plans[0].NameToEdit
-	}
 	message := fmt.Sprintf(
 		"%s If that data is no longer needed, %s. "+
 			"Then release the earlier data to retention: add %s to the annotation %s of %s. "+
 			"Otherwise restore its newest state.",
-		cause, beforeRelease, lineage.Short(newest), backupsv1alpha1.AnnotationReleaseLineages, plan)
+		cause, beforeRelease, lineage.Short(newest), backupsv1alpha1.AnnotationReleaseLineages, e.planToEdit())
 	p := newProblem(reason, message, e.Select("backups")...)
 	if len(earlier) > 1 {
 		p.Message += severalLineages
@@ -138,6 +134,14 @@ func (e *Etcd) lineageProblem(reason, cause, beforeRelease string, earlier []str
 		e.adviseRestore(&p, state)
 	}
 	return p
+}
+
+// planToEdit names a Plan on which a user can release a lineage.
+func (e *Etcd) planToEdit() string {
+	if len(e.Plans) == 0 {
+		return "one of its Plans"
+	}
+	return "Plan " + e.Plans[0].NameToEdit
 }
 
 func (e *Etcd) isLineageReleased(id string) bool {

@@ -126,6 +126,7 @@ func (e *Etcd) backupProblems() []problem {
 	}
 	return slices.Concat(
 		e.earlierLineageProblems(),
+		e.expiryProblems(),
 		e.credentialsProblems(),
 		e.protectionProblems(),
 		e.planProblems(),

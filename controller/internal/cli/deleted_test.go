@@ -268,6 +268,26 @@ func TestTheEtcdOfALaterApplicationHasNotStartedEmpty(t *testing.T) {
 	}
 }
 
+func TestDataThatANamesakeLacksAreReportedBeforeTheyExpire(t *testing.T) {
+	expiringIn := func(days int) []client.Object { return deletedAt("old", hoursAgo((14-days)*24)) }
+	own, _ := withNamesake(expiringIn(2)...)
+	f := newAssessedTenant(t, own)
+	require.Len(t, f.storedEtcd().Attention, 1)
+	assert.Equal(t, protectionv1alpha1.ProblemEarlierLineage, f.storedEtcd().Attention[0].Reason)
+	output, _ := f.run("status")
+	assert.Regexp(t, `which the present one has not received.*add old to the annotation.* restore old-last`, output)
+
+	early, _ := withNamesake(expiringIn(4)...)
+	returned, _ := withNamesake(annotate(expiringIn(2), backupsv1alpha1.AnnotationReturnedAs, "running")...)
+	released, _ := withNamesake(expiringIn(2)...)
+	metav1.SetMetaDataAnnotation(&released.Plan.ObjectMeta, backupsv1alpha1.AnnotationReleaseLineages, "old")
+	for name, own := range map[string]*fleettest.Tenant{
+		"early": early, "returned": returned, "released": released, "no namesake": withoutApplication(expiringIn(2)...),
+	} {
+		assert.Empty(t, newAssessedTenant(t, own).storedEtcd().Attention, name)
+	}
+}
+
 func TestAnOwnEtcdThatIsReinstalledUnderItsControlPlaneHasStartedEmpty(t *testing.T) {
 	before, _ := backupsOf("running", hoursAgo(30))
 	before.Name = "before"

@@ -1,6 +1,7 @@
 package identities
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,7 +112,8 @@ func (r *Reconciler) releaseChangeLog(ctx context.Context, cp *controlPlane) err
 	for _, backup := range cp.snapshots() {
 		_, isBase := changelogstate.BaseOf(backup)
 		deleted, _ := backupsv1alpha1.DeletedOf(backup)
-		if isBase && !cp.expires(backup) && !deleted.LogExpired && !backupsv1alpha1.IsImported(backup) {
+		keepsLog := isBase && !cp.expires(backup) && !deleted.LogExpired
+		if keepsLog && !backupsv1alpha1.IsImported(backup) {
 			errs = append(errs, deletionmark.Patch(ctx, r.Client, client.ObjectKeyFromObject(backup), backup.ResourceVersion, released))
 		}
 	}
@@ -133,7 +135,8 @@ func (cp *controlPlane) isNeededBySuccessor() bool {
 		return successor.isGood(source) && source.Spec.TakenAt.After(deletion.ReturnedAt)
 	}
 	returnedRecently := cp.now.Before(deletion.ReturnedAt.Add(identity.MinimumKeep))
-	return !slices.ContainsFunc(successor.sources, hasData) && (successor.exists() || returnedRecently)
+	mayNeedThem := successor.exists() || returnedRecently
+	return mayNeedThem && !slices.ContainsFunc(successor.sources, hasData)
 }
 
 // isHeld reports whether the control plane or its etcd's data still exist, or a successor, a restore or a mirror needs
@@ -159,7 +162,8 @@ func (r *Reconciler) isHeld(ctx context.Context, cp *controlPlane) (bool, error)
 		mustBeRepeated := status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonWriteUnfinished
 		isUsed := func(backup *backupsv1alpha1.Backup) bool { return deletionmark.RestoreUses(job, backup) }
 		usesBackup := slices.ContainsFunc(cp.references, isUsed) || slices.ContainsFunc(cp.sources, isUsed)
-		if usesBackup && (deletionmark.RestoreInProgress(job) || mustBeRepeated) {
+		unfinished := deletionmark.RestoreInProgress(job) || mustBeRepeated
+		if usesBackup && unfinished {
 			return true, nil
 		}
 	}
@@ -169,10 +173,11 @@ func (r *Reconciler) isHeld(ctx context.Context, cp *controlPlane) (bool, error)
 // announce starts the notice period, with a warning on the newest reference.
 func (r *Reconciler) announce(ctx context.Context, cp *controlPlane, count int) error {
 	if len(cp.references) > 0 {
-		newest := cp.references[0]
+		newest := cmp.Or(first(cp.references, isLastBackup), cp.references[0])
 		r.Events.Eventf(newest, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonAnnounced, "Expire",
 			"application %q was deleted at %s, and its data have expired: %s will be deleted at %s. "+
-				"To keep one, annotate it with %s=false",
+				"To get the data back, restore this Backup before then. "+
+				"To keep it longer, ask an administrator to annotate it with %s=false",
 			cp.Name, text.Time(cp.identity.DeletedAt()), text.Count(count, "Backup"),
 			text.Time(cp.now.Add(retentionpolicy.NoticePeriod)), backupsv1alpha1.AnnotationRemove)
 	}

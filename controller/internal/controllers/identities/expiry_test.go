@@ -41,7 +41,7 @@ func TestTheDataOfADeletedApplicationExpireAfterANotice(t *testing.T) {
 	require.Empty(t, f.events.Events)
 
 	require.Equal(t, time.Hour, f.after(time.Second))
-	require.Contains(t, <-f.events.Events, "2 Backups will be deleted at")
+	require.Regexp(t, "2 Backups will be deleted at .* restore this Backup .* ask an administrator", <-f.events.Events)
 	f.after(time.Hour - time.Second)
 	require.Empty(t, f.marked())
 	require.False(t, f.deleted(manual).LogExpired)
