@@ -33,5 +33,6 @@ func restoresAmong(candidates []Candidate, now time.Time) restores {
 // isCurrent reports whether a Backup was restored, and only the runs that follow restores were taken since.
 func (r restores) isCurrent(candidate Candidate) bool {
 	newest := r.goodStatesBefore.Newest
-	return !candidate.RestoredAt.IsZero() && (newest == nil || candidate.RestoredAt.After(newest.Time))
+	noBackupSince := newest == nil || candidate.RestoredAt.After(newest.Time)
+	return !candidate.RestoredAt.IsZero() && noBackupSince
 }

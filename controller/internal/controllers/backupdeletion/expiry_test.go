@@ -9,11 +9,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 )
 
+// storedRemoveBy is the value of remove-by in format 17. Do not update the literal.
+const storedRemoveBy = "(deleted application)"
+
 func TestTheLastCopyIsDeletedOnlyIfItExpiresWithItsApplication(t *testing.T) {
 	s := newFixture(t)
 	removed := func(name, deletedAt, expiresAt string) bool {
 		backup := s.stored(name)
-		mark := deletionmark.Marked(backupsv1alpha1.RemovedByExpiry, "")
+		mark := deletionmark.Marked(storedRemoveBy, "")
 		mark[backupsv1alpha1.AnnotationDeletedAt] = deletedAt
 		mark[backupsv1alpha1.AnnotationExpiresAt] = expiresAt
 		s.mark(backup, mark)

@@ -126,9 +126,11 @@ func (c *Controllers) reconcileReferences(ctx context.Context, req reconcile.Req
 		// A reference that is marked for deletion is deleted alone. The mark is never passed on to the source.
 		// Package identities marks those of a deleted application, once it no longer needs them to find its identity.
 		_, ofDeleted := backupsv1alpha1.DeletedOf(reference)
-		if !sourceExists && !ofDeleted || backupsv1alpha1.ToRemove(reference) {
+		isOrphan := !sourceExists && !ofDeleted
+		levelChanged := sourceExists && level != reference.Labels[backupsv1alpha1.LabelSourceVerification]
+		if isOrphan || backupsv1alpha1.ToRemove(reference) {
 			errs = append(errs, c.deleteReference(ctx, reference))
-		} else if sourceExists && level != reference.Labels[backupsv1alpha1.LabelSourceVerification] || lacksSafety {
+		} else if levelChanged || lacksSafety {
 			errs = append(errs, c.updateReference(ctx, reference, level, lacksSafety))
 		}
 	}

@@ -94,9 +94,14 @@ func (cp *controlPlane) isReplaced() bool {
 		successor := cp.controlPlane(deletion.ReturnedAs)
 		var withData, withoutData bool
 		for _, source := range successor.sources {
-			afterReturn := source.Spec.TakenAt.After(deletion.ReturnedAt)
-			withData = withData || successor.isGood(source) && afterReturn
-			withoutData = withoutData || successor.isGood(source) && !afterReturn && retentionpolicy.IsRun(source)
+			if !successor.isGood(source) {
+				continue
+			}
+			if source.Spec.TakenAt.After(deletion.ReturnedAt) {
+				withData = true
+			} else if retentionpolicy.IsRun(source) {
+				withoutData = true
+			}
 		}
 		cp.replaced = new(withData && !withoutData)
 	}

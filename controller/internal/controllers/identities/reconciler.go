@@ -78,7 +78,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 		if !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
 			errs = append(errs, err)
 		}
-		if wait > 0 && (result.RequeueAfter == 0 || wait < result.RequeueAfter) {
+		isSoonest := result.RequeueAfter == 0 || wait < result.RequeueAfter
+		if wait > 0 && isSoonest {
 			result.RequeueAfter = wait
 		}
 	}

@@ -68,3 +68,10 @@ func TestFieldsOfFormat11AreRead(t *testing.T) {
 	require.Equal(t, "too few keys", cp.PlannedRollback.Cause)
 	require.Equal(t, "prod-1", cp.APIServerRestart.Pods[0].Handover.ReplicaSet.Name)
 }
+
+// Format 17 has added this field, which its sample lacks. Do not update the literal.
+func TestAPendingNewestStateOfFormat17IsRead(t *testing.T) {
+	cp := &Checkpoint{}
+	require.NoError(t, json.Unmarshal([]byte(`{"newestStatePending": true}`), cp))
+	require.True(t, cp.NewestStatePending)
+}

@@ -18,7 +18,8 @@ import (
 // Purgeable returns the deleted control planes whose keys a Replace deletes from the restored etcd.
 func (s Survey) Purgeable() []checkpoint.DeletedControlPlane { return s.deletedWhere(s.isPurgeable) }
 
-// Unowned returns the control planes that do not exist, and whose keys a Replace brings back although nobody asked for them.
+// Unowned returns the control planes that do not exist, and whose keys a Replace brings back although the job
+// does not name them.
 func (s Survey) Unowned() []checkpoint.DeletedControlPlane {
 	if !s.guardsNeighbors() {
 		return nil

@@ -46,7 +46,7 @@ func (r Resolver) deletionIsRecorded(owner life.Identity) bool {
 }
 
 // backupsShowDeletion reports whether a Backup that is not older than the restored state lists a control plane as being
-// deleted, or lists nobody with its schema. The latter counts only on an EtcdCluster that has served the control plane,
+// deleted, or lists none with its schema. The latter counts only on an EtcdCluster that has served the control plane,
 // because one that a disaster recovery has created begins without any. The Backups must be in order.
 func (r Resolver) backupsShowDeletion(backups []backupsv1alpha1.Backup, owner life.Identity) bool {
 	servedBy := map[string]bool{}
