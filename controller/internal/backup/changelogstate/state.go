@@ -74,6 +74,18 @@ type State struct {
 	object metav1.ObjectMeta
 	// rawLogs is the JSON from which Logs was decoded. SetLogs uses it to notice the writes of another writer.
 	rawLogs string
+	// writtenAt is when the API server stored that version, rounded down to a second. It is zero if that is unknown.
+	writtenAt time.Time
+}
+
+// WriterAhead returns by how many whole seconds the writer's clock is known to be ahead of the API server's. The writer
+// reads its clock for a head before it stores that head, so the time of the head is otherwise the earlier one.
+func (s State) WriterAhead() time.Duration {
+	logs := s.All()
+	if len(logs) == 0 || s.writtenAt.IsZero() {
+		return 0
+	}
+	return max(0, logs[len(logs)-1].Head.Through.Sub(s.writtenAt)).Truncate(time.Second)
 }
 
 // Assignment tells the writer to record an etcd.

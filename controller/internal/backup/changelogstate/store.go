@@ -75,6 +75,11 @@ func Decode(cm *corev1.ConfigMap) (State, error) {
 			ResourceVersion: cm.ResourceVersion,
 		},
 	}
+	for _, write := range cm.ManagedFields {
+		if write.Time != nil && write.Time.After(state.writtenAt) {
+			state.writtenAt = write.Time.UTC()
+		}
+	}
 	fields := map[string]any{
 		keyAssignment:   &state.Assignment,
 		keyLedger:       &state.Ledger,

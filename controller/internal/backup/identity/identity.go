@@ -29,8 +29,8 @@ const (
 	deletionMargin = 2 * time.Second
 )
 
-// Identity is the content of an identity Secret. Whoever can write Secrets in the namespace can forge it, so the
-// names in it must not be trusted.
+// Identity is the content of an identity Secret. A user who can write Secrets in the namespace can forge it, so
+// the names in it must not be trusted.
 type Identity struct {
 	// Namespace is that of the Secret.
 	Namespace string `json:"-"`
@@ -64,7 +64,8 @@ type Pool struct {
 // ReturnsAfterDeletionAt reports whether the pool counts as part of an application that was deleted at a time. If that
 // time is unknown, a pool that was seen to go before it does not.
 func (p Pool) ReturnsAfterDeletionAt(deletedAt time.Time) bool {
-	return p.DeletedAt.IsZero() || !deletedAt.IsZero() && !deletedAt.After(p.DeletedAt.Add(Grace))
+	withinGrace := !deletedAt.IsZero() && !deletedAt.After(p.DeletedAt.Add(Grace))
+	return p.DeletedAt.IsZero() || withinGrace
 }
 
 // Retention is what the Plans of the application's etcd say about the age of its Backups.
@@ -81,6 +82,11 @@ type Retention struct {
 type Deletion struct {
 	// BeganAt is the deletionTimestamp of the HelmRelease. It is zero if the controller has not seen it.
 	BeganAt time.Time `json:"beganAt,omitzero"`
+	// WriterAhead is how far the clock of the change log's writer was then ahead of the clock that set BeganAt.
+	WriterAhead metav1.Duration `json:"writerAhead,omitzero"`
+	// Claims are the PersistentVolumeClaims that the namespace then had. They include the disks of all the cluster's
+	// volumes. It is nil if they are unknown.
+	Claims []string `json:"claims,omitzero"`
 	// ExpiresAt is when the data expire. It is zero if they stay, and while the control plane exists.
 	ExpiresAt time.Time `json:"expiresAt,omitzero"`
 	// AnnouncedAt is when the notice of that expiry was given, or zero.
@@ -119,7 +125,12 @@ func (i *Identity) LastMoment() time.Time {
 	if i.DeletedAt().IsZero() {
 		return time.Time{}
 	}
-	return i.DeletedAt().Add(deletionMargin)
+	return i.DeletedAt().Add(deletionMargin + i.Deletion.WriterAhead.Duration)
+}
+
+// PrecedesDeletion reports whether a snapshot of a time cannot show an effect of the deletion, as far as is known.
+func (i *Identity) PrecedesDeletion(takenAt time.Time) bool {
+	return i.DeletedAt().IsZero() || !takenAt.After(i.DeletedAt().Add(deletionMargin))
 }
 
 // ReturningPools returns the pools that existed within Grace before the application's deletion.

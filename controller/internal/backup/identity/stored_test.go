@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"encoding/json"
 	"testing"
 	"time"
 
@@ -23,6 +24,9 @@ const storedIdentity = `{"application": "prod", "uid": "first", "dataStore": "ow
 	"deletion": {"beganAt": "2026-03-01T12:00:00Z", "expiresAt": "2026-03-15T12:00:00Z", "announcedAt": "2026-03-15T12:00:01Z",
 		"returnedAs": "second", "returnedAt": "2026-03-01T12:30:00Z"}}`
 
+// storedDeletion is a sample of a deletion with the fields that the one above lacks.
+const storedDeletion = `{"beganAt": "2026-03-01T12:00:00Z", "writerAhead": "5s", "claims": []}`
+
 var deletedAt = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 func TestAnIdentityHasItsStoredForm(t *testing.T) {
@@ -38,6 +42,17 @@ func TestAnIdentityHasItsStoredForm(t *testing.T) {
 	require.NoError(t, Write(t.Context(), c, identity))
 	require.NoError(t, c.Get(t.Context(), client.ObjectKeyFromObject(secret), secret))
 	require.JSONEq(t, storedIdentity, string(secret.Data["identity.json"]))
+}
+
+func TestADeletionHasItsStoredForm(t *testing.T) {
+	identity := &Identity{}
+	require.NoError(t, json.Unmarshal([]byte(storedDeletion), &identity.Deletion))
+	require.Equal(t, deletedAt.Add(7*time.Second), identity.LastMoment())
+	require.NotNil(t, identity.Deletion.Claims, "a namespace without claims is not one whose claims are unknown")
+
+	written, err := json.Marshal(identity.Deletion)
+	require.NoError(t, err)
+	require.JSONEq(t, storedDeletion, string(written))
 }
 
 func TestTheAnnotationsOfADeletedApplicationHaveTheirStoredForm(t *testing.T) {

@@ -74,7 +74,7 @@ func (rc *restoreContext) checkSameCluster(ctx context.Context) (known bool, err
 
 // checkDisks refuses to recreate an application whose disks only a Backup of Cozystack's has. That Backup can be restored
 // only while the application does not exist.
-func (rc *restoreContext) checkDisks(ctx context.Context) error {
+func (rc *restoreContext) checkDisks(ctx context.Context, options restoreOptions) error {
 	r := rc.rebuild
 	for _, backup := range cozystack.DiskBackups(r.backups, r.Name) {
 		ofSameCluster := backup.ControlPlaneUID == r.controlPlane.UID
@@ -88,13 +88,27 @@ func (rc *restoreContext) checkDisks(ctx context.Context) error {
 		if !ofSameCluster {
 			continue
 		}
-		missing, err := cozystack.MissingDisks(ctx, rc.Uncached, r.Namespace, backup.Disks)
-		if err != nil || len(missing) == 0 {
+		missing, err := cozystack.MissingDisks(ctx, rc.Uncached, r.Namespace, r.disksInState(options, backup.Disks))
+		if err != nil {
 			return err
 		}
-		return rc.refuseMissingDisks(backup.Name, len(missing))
+		if len(missing) > 0 {
+			return rc.refuseMissingDisks(backup.Name, len(missing))
+		}
 	}
 	return nil
+}
+
+// disksInState returns those of some disks whose volumes the restored state may have. Only the last state before the
+// deletion is known without reading a snapshot, which the delegate does after the application was created.
+func (r *rebuild) disksInState(options restoreOptions, disks []string) []string {
+	target, _ := options.recoveryTarget()
+	isLastState := !target.Time.IsZero() && target.Time.Equal(r.identity.LastMoment())
+	if !isLastState || r.identity.Deletion.Claims == nil {
+		return disks
+	}
+	deletedEarlier := func(disk string) bool { return !slices.Contains(r.identity.Deletion.Claims, disk) }
+	return slices.DeleteFunc(slices.Clone(disks), deletedEarlier)
 }
 
 func (rc *restoreContext) refuseMissingDisks(backup string, missing int) error {

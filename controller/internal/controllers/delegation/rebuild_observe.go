@@ -148,7 +148,8 @@ func (rc *restoreContext) observeRebuild(
 
 func (r *rebuild) isStopped() bool {
 	createdStopped := r.helmRelease != nil && startsStopped(r.helmRelease, cozystack.ValuesOf(r.helmRelease))
-	return createdStopped || r.successor != nil && r.successor.AwaitsData()
+	held := r.successor != nil && r.successor.AwaitsData()
+	return createdStopped || held
 }
 
 // observeAbsent checks that the application can be created.
@@ -161,7 +162,7 @@ func (rc *restoreContext) observeAbsent(ctx context.Context, s *restoreState, op
 		return err
 	}
 	if !options.decoded().AllowMissingDisks {
-		if err := rc.checkDisks(ctx); err != nil {
+		if err := rc.checkDisks(ctx, options); err != nil {
 			return err
 		}
 	}

@@ -180,6 +180,24 @@ func TestNoEmptyControlPlaneServesIfGitAppliesTheApplicationAtAnyWrite(t *testin
 	}
 }
 
+// The policy etcd-rebuild refuses this edit. The fixture has no such policy.
+func TestAControlPlaneThatHasStartedEmptyIsRestoredWithASafetySnapshot(t *testing.T) {
+	f := newDeletedShop(t)
+	job := f.request("back", "nightly", `{}`)
+	for range 3 {
+		f.reconcile(job)
+	}
+	require.True(t, cozystack.IsRebuilding(f.release(shopRelease)))
+	f.applyFromGit()
+	f.settle()
+	require.True(t, f.servedEmpty)
+
+	f.run(job)
+	f.servedEmpty = false
+	f.requireBack(job)
+	require.NotContains(t, f.delegateOptions(), "safetySnapshot")
+}
+
 // applyFromGit creates the application, or gives it its values.
 func (f *deletedShop) applyFromGit() {
 	release := f.release(shopRelease)
@@ -417,6 +435,35 @@ func TestARebuildIsRefusedWhileOnlyCozystacksBackupHasTheDisks(t *testing.T) {
 
 	f = withTheirBackup("tenantcontrolplane-uid: of-a-namesake")
 	f.requireBack(f.rebuild("back", `{}`))
+}
+
+func TestOnlyDisksOfTheRestoredStateRefuseARebuild(t *testing.T) {
+	const latest = `{"recoveryTime":"latest"}`
+	for name, c := range map[string]struct {
+		claims          []string
+		options, reason string
+	}{
+		"its volume was deleted earlier":    {[]string{}, latest, backupsv1alpha1.ReasonSucceeded},
+		"it was deleted with the cluster":   {[]string{"gone"}, latest, backupsv1alpha1.ReasonDisksMissing},
+		"the claims are unknown":            {nil, latest, backupsv1alpha1.ReasonDisksMissing},
+		"an earlier state may still use it": {[]string{}, `{}`, backupsv1alpha1.ReasonDisksMissing},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newDeletedShop(t)
+			f.annotate("nightly-etcd", backupsv1alpha1.AnnotationChangeLog, `{"logID":"log","revision":5,"start":"2026-03-01T10:00:00Z"}`)
+			f.editIdentity(func(i *identity.Identity) { i.Deletion.Claims = c.claims })
+			f.apply(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {namespace: tenant-a, name: kept}}`)
+			// The newer Backup has only a disk that still exists.
+			for hour, disk := range []string{"gone", "kept"} {
+				f.apply(fmt.Sprintf(`{%s, kind: Backup, metadata: {namespace: tenant-a, name: with-%s}, status: {phase: Ready},
+					spec: {applicationRef: {kind: Kubernetes, name: shop}, takenAt: "2026-03-01T0%d:00:00Z",
+					strategyRef: {apiGroup: strategy.backups.cozystack.io, kind: Kubernetes, name: default},
+					driverMetadata: {kubernetes.strategy.backups.cozystack.io/datavolumes: %[2]s,
+					kubernetes.strategy.backups.cozystack.io/tenantcontrolplane-uid: old}}}`, group, disk, hour))
+			}
+			f.requireEnded(f.rebuild("back", c.options), c.reason)
+		})
+	}
 }
 
 func TestNoTargetOfADeletedClusterIsLaterThanItsDeletion(t *testing.T) {

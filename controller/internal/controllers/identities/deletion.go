@@ -2,12 +2,16 @@ package identities
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/identity"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
 // saveDeleted records in the identity of a deleted control plane when its deletion began, when its data expire, and
@@ -21,7 +25,7 @@ func (r *Reconciler) saveDeleted(ctx context.Context, cp *controlPlane) error {
 	if id.Deletion == nil {
 		id.Deletion = &identity.Deletion{}
 		if cp.release.UID == id.Release && !cp.release.DeletionTimestamp.IsZero() {
-			id.Deletion.BeganAt = cp.release.DeletionTimestamp.UTC()
+			id.Deletion = r.observeDeletion(ctx, cp)
 			// The keys are not read again. Kamaji or a namesake may have replaced them by now.
 			retention, err := r.readRetention(ctx, cp)
 			if err != nil {
@@ -44,6 +48,24 @@ func (r *Reconciler) saveDeleted(ctx context.Context, cp *controlPlane) error {
 		return err
 	}
 	return r.flushChangeLog(ctx, cp)
+}
+
+// observeDeletion describes the deletion of a release. A detail that cannot be read is left out, because the deletion
+// may be over before a retry.
+func (r *Reconciler) observeDeletion(ctx context.Context, cp *controlPlane) *identity.Deletion {
+	deletion := &identity.Deletion{BeganAt: cp.release.DeletionTimestamp.UTC()}
+	state, _, stateErr := changelogstate.Get(ctx, r.Uncached, r.Namespace, cp.Namespace, cp.etcd().Name)
+	deletion.WriterAhead.Duration = state.WriterAhead()
+
+	// Cozystack deletes the disks after the control plane.
+	var claimsErr error
+	if cp.lives() {
+		deletion.Claims, claimsErr = cozystack.Claims(ctx, r.Uncached, cp.Namespace)
+	}
+	if err := errors.Join(stateErr, claimsErr); err != nil {
+		log.FromContext(ctx).Error(err, "the deletion of the application is recorded without some details")
+	}
+	return deletion
 }
 
 // expiryDate returns until when the data of a deleted control plane stay, or zero if they stay for ever.

@@ -2,6 +2,7 @@ package identities
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"testing"
 	"time"
@@ -120,6 +121,61 @@ func TestTheLastBackupHasEveryWriteFromBeforeTheDeletion(t *testing.T) {
 		"cozy-etcd.io/deleted-at":    "2026-03-01T13:00:00Z",
 		"cozy-etcd.io/recovery-time": "2026-03-01T13:00:02Z",
 	}, last.Annotations)
+}
+
+func TestTheLastBackupFollowsTheClockOfAWriterThatIsAhead(t *testing.T) {
+	for ahead, want := range map[time.Duration]time.Duration{
+		-time.Minute: 2 * time.Second, 900 * time.Millisecond: 2 * time.Second, 90 * time.Second: 92 * time.Second,
+	} {
+		f := newFixture(t, "")
+		before := f.snapshot("first", "")
+		f.base(before, time.Time{})
+		storedAt := metav1.NewTime(f.now)
+		logs := changelogstate.Logs{Open: &changelogstate.Log{}}
+		logs.Open.Head.Through = f.now.Add(ahead)
+		encoded, err := json.Marshal(logs)
+		require.NoError(t, err)
+		state := &corev1.ConfigMap{Namespace: "system", Name: changelogstate.Name("tenant", "kubernetes-prod-etcd")}
+		state.Data = map[string]string{"namespace": "tenant", "application": "kubernetes-prod-etcd", "logs": string(encoded)}
+		require.NoError(t, f.Create(t.Context(), state))
+		// The fake API server records no times of writes.
+		withTime := func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
+			err := c.Get(ctx, key, o)
+			if key.Name == state.Name {
+				o.SetManagedFields([]metav1.ManagedFieldsEntry{{Time: &storedAt}})
+			}
+			return err
+		}
+		f.r = f.reconciler(interceptor.NewClient(f.WithWatch, interceptor.Funcs{Get: withTime}))
+
+		began := f.now
+		f.beginDeleting(release("first", ""))
+		f.after(0)
+		f.base(f.snapshot("first", ""), time.Time{})
+		f.uninstall()
+		f.after(0)
+
+		last := f.backup(f.matching(isLastBackup)[0])
+		require.Equal(t, began.Add(want).Format(time.RFC3339), backupsv1alpha1.RecoveryTimeOf(last), ahead)
+		require.Equal(t, string(f.backup(before).UID), last.Labels[backupsv1alpha1.LabelSourceUID], ahead)
+	}
+}
+
+func TestTheClaimsAreRecordedOnlyBeforeCozystackDeletesTheDisks(t *testing.T) {
+	f := newFixture(t, "")
+	f.snapshot("first", "")
+	f.apply(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: pvc-1}}`)
+	f.deleteApplication("first")
+	require.Equal(t, []string{"pvc-1"}, f.identity("first").Deletion.Claims)
+
+	f.install("second")
+	f.snapshot("second", "")
+	f.after(0)
+	f.beginDeleting(release("second", ""))
+	f.beginDeleting(tenantControlPlane("second", ""))
+	f.after(0)
+	require.NotZero(t, f.identity("second").DeletedAt())
+	require.Nil(t, f.identity("second").Deletion.Claims)
 }
 
 func TestTheLastBackupFollowsALogThatEndsEarly(t *testing.T) {

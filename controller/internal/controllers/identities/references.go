@@ -117,10 +117,8 @@ func (cp *controlPlane) lastState() (base *backupsv1alpha1.Backup, takenAt time.
 	return backupOf(newest), newest.End, text.ExactTime(newest.End)
 }
 
-// precedesDeletion reports whether a snapshot cannot show an effect of the deletion, as far as is known.
 func (cp *controlPlane) precedesDeletion(source *backupsv1alpha1.Backup) bool {
-	moment := cp.identity.LastMoment()
-	return moment.IsZero() || !source.Spec.TakenAt.After(moment)
+	return cp.identity.PrecedesDeletion(source.Spec.TakenAt.Time)
 }
 
 // newestSource returns the newest good snapshot from before the deletion, or else the best that there is.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -44,7 +45,7 @@ func (r *Reconciler) saveLiving(ctx context.Context, cp *controlPlane) error {
 			return err
 		}
 		if releaseDeleted {
-			cp.identity.Deletion = &identity.Deletion{BeganAt: cp.release.DeletionTimestamp.UTC()}
+			cp.identity.Deletion = r.observeDeletion(ctx, cp)
 		}
 	}
 	if err := identity.Write(ctx, r.Client, cp.identity); err != nil {
@@ -182,10 +183,11 @@ func delayOfChange(from, to identity.Retention) time.Duration {
 		return identity.Grace
 	}
 
-	isShorter := func(a, b time.Duration) bool { return a != 0 && (b == 0 || a < b) }
+	const unlimited = time.Duration(math.MaxInt64)
+	keepsLess := cmp.Or(to.MaxAge.Duration, unlimited) < cmp.Or(from.MaxAge.Duration, unlimited)
 	planDeleted := slices.ContainsFunc(from.Plans, func(plan string) bool { return !slices.Contains(to.Plans, plan) })
 	switch {
-	case isShorter(to.MaxAge.Duration, from.MaxAge.Duration):
+	case keepsLess:
 		return retentionpolicy.NoticePeriod
 	case planDeleted && to.MaxAge == from.MaxAge:
 		return identity.Grace

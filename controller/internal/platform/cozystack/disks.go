@@ -46,7 +46,8 @@ func DiskBackups(backups []backupsv1alpha1.Backup, application string) []DiskBac
 		ofStrategy := backupstrategy.InStrategyGroup(spec.StrategyRef) && spec.StrategyRef.Kind == kubernetesStrategyKind
 		ready := backup.Status.Phase == backupsv1alpha1.BackupReady && backup.DeletionTimestamp.IsZero()
 		disks := spec.DriverMetadata[metadataDisks]
-		if ofStrategy && ready && spec.ApplicationRef.Name == application && disks != "" {
+		hasItsDisks := spec.ApplicationRef.Name == application && disks != ""
+		if ofStrategy && ready && hasItsDisks {
 			// Older Backups have only the schema, which Kamaji names after the UID.
 			uid := types.UID(cmp.Or(spec.DriverMetadata[metadataControlPlaneUID], spec.DriverMetadata[metadataSchema]))
 			found = append(found, DiskBackup{Name: backup.Name, ControlPlaneUID: uid, Disks: strings.Split(disks, ",")})
@@ -60,15 +61,24 @@ func MissingDisks(ctx context.Context, r deps.Uncached, namespace string, disks 
 	if len(disks) == 0 {
 		return nil, nil
 	}
+	claims, err := Claims(ctx, r, namespace)
+	if err != nil {
+		return nil, err
+	}
+	return sets.List(sets.New(disks...).Delete(claims...)), nil
+}
+
+// Claims returns the names of a namespace's claims, except those that are being deleted. It is nil only with an error.
+func Claims(ctx context.Context, r deps.Uncached, namespace string) ([]string, error) {
 	claims := apis.MetadataList(corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"))
 	if err := r.List(ctx, claims, client.InNamespace(namespace)); err != nil {
 		return nil, fmt.Errorf("list the disks in namespace %s: %w", namespace, err)
 	}
-	missing := sets.New(disks...)
+	names := []string{}
 	for i := range claims.Items {
 		if claim := &claims.Items[i]; claim.DeletionTimestamp.IsZero() {
-			missing.Delete(claim.Name)
+			names = append(names, claim.Name)
 		}
 	}
-	return sets.List(missing), nil
+	return names, nil
 }
