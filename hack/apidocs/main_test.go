@@ -38,6 +38,13 @@ spec:
               type: object
               properties:
                 conditions: {type: array, items: {type: object, properties: {reason: {type: string}}}}
+                largest:
+                  type: object
+                  description: The largest part.
+                  properties:
+                    count: {type: integer, minimum: 1, maximum: 10000000, default: 3}
+                    size: {x-kubernetes-int-or-string: true}
+                owner: {type: string, description: "Name of the referent.\nThis field is effectively required, but…"}
                 since: {type: string, format: date-time}
 `
 
@@ -59,6 +66,8 @@ Scope: Namespaced. Short names: 'wd'.
 | 'spec.parts[].size' | integer or string |  |
 | 'status' | object |  |
 | 'status.conditions' | list of object |  |
+| 'status.largest' | object | The largest part. It has the fields of 'spec.parts[]' in [Widget](#widget-exampleiov1). |
+| 'status.owner' | string | Name of the referent. |
 | 'status.since' | timestamp |  |
 `
 
