@@ -16,9 +16,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 )
 
 // TestDrill runs one half of a disaster drill. Between the halves, the cluster and its primary store are destroyed.
@@ -244,7 +246,12 @@ func (d *drill) prepareCluster() {
 	installController, applyMirror := preparationCommands(d.t)
 	sh := d.newShell(d.shop)
 	if d.cozystack {
-		sh.paste(applyMirror)
+		// An earlier attempt may have made the mirror writable already.
+		err := d.shop.Get(d.t.Context(), client.ObjectKey{Name: drillMirror}, &mirrorv1alpha1.BackupMirror{})
+		require.NoError(d.t, client.IgnoreNotFound(err))
+		if apierrors.IsNotFound(err) {
+			sh.paste(applyMirror)
+		}
 		return
 	}
 	// The controller is already installed, and only its values name the image under test.
@@ -282,6 +289,7 @@ func (d *drill) runFull(interruptAt string) (string, error) {
 		// A test cluster can have several classes.
 		runRecover = strings.TrimSpace(commands(d.t, recoveryPage, "On Cozystack")[0]) + " --class=" + d.class()
 	}
+	runRecover = strings.TrimSpace(runRecover) + " --timeout=" + patience.String()
 	sh := d.newShell(d.shop)
 	sh.input = "recover\n"
 	return d.stream(sh.command(d.t.Context(), "exec "+runRecover), interruptAt)
