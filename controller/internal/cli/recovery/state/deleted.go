@@ -6,15 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"k8s.io/apimachinery/pkg/types"
-
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/identity"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // lastIntact returns the last snapshot with all data of a control plane and its entry there, or nil. If an unfinished
@@ -74,7 +70,7 @@ func (r Reader) advanceToDeletion(ctx context.Context, s *State, cp backupstrate
 		return nil
 	}
 
-	lastMoment, err := r.lastMomentOf(ctx, s, cp)
+	teardown, err := r.readTeardown(ctx, s, cp)
 	if err != nil {
 		return err
 	}
@@ -102,14 +98,7 @@ func (r Reader) advanceToDeletion(ctx context.Context, s *State, cp backupstrate
 		if found == nil {
 			return reading
 		}
-		if !lastMoment.IsZero() && lastMoment.Before(found.Before) {
-			if earlier := r.readToMoment(ctx, attempt, lastMoment); earlier.err == nil {
-				return earlier
-			}
-		}
-		return r.readToTarget(ctx, attempt, func(_ *importer.Item, revision changelog.Revision) bool {
-			return revision.Number >= found.Revision
-		})
+		return r.readToTeardown(ctx, attempt, teardown, found)
 	}
 
 	err = r.awaitMirror(ctx, s, func(attempt *State) error {
@@ -131,30 +120,6 @@ func (r Reader) advanceToDeletion(ctx context.Context, s *State, cp backupstrate
 		return err
 	}
 	return s.checkNoNewerRefused(s.unusableAfter(snapshot))
-}
-
-// lastMomentOf returns when the deletion of an application with its own etcd began, or zero if this cluster has no record
-// of that. Cozystack then takes the cluster apart, before Kamaji deletes its data.
-func (r Reader) lastMomentOf(ctx context.Context, s *State, cp backupstrategy.ManifestControlPlane) (time.Time, error) {
-	if !s.request.isOwnEtcd() {
-		return time.Time{}, nil
-	}
-	saved, err := identity.Read(ctx, deps.Uncached{Reader: r.Client}, s.request.Etcd.Namespace, types.UID(cp.UID))
-	if saved == nil {
-		return time.Time{}, err
-	}
-	return saved.LastMoment(), nil
-}
-
-// readToMoment reads the change log up to a time, in place of the requested target.
-func (r Reader) readToMoment(ctx context.Context, s *State, moment time.Time) logReading {
-	atMoment := *s
-	atMoment.request.Target = changelog.Target{Time: moment}
-	reading := r.readToTarget(ctx, &atMoment, nil)
-	if reading.err == nil && reading.position.Uncertain {
-		s.Warnf("the time of the next change is uncertain, so writes from just before the deletion may be missing")
-	}
-	return reading
 }
 
 // unusableAfter returns the snapshots between a control plane's last intact one and the next good one. Any unreadable
