@@ -15,6 +15,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/identity"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -104,12 +105,14 @@ func returningPools(saved *identity.Identity) []cozystack.Pool {
 // No time is later than the moment at which the deletion began, because Cozystack then takes the cluster apart. Without
 // that moment, the delegate takes "latest" as the moment before Kamaji deleted the keys.
 func (p *predecessor) chooseState(options restoreOptions, reference *backupsv1alpha1.Backup) (string, error) {
-	if !p.canRestore(p.source) {
+	hasTarget := options.text(joboptions.RecoveryTime) != "" || options.text(joboptions.RecoveryRevision) != ""
+	// A snapshot from before the control plane's first start may be all that a mirror has. The delegate judges the state.
+	logMayComplete := hasTarget && backupsv1alpha1.IsImported(p.source) && deletionmark.IsUsable(p.source)
+	if !p.canRestore(p.source) && !logMayComplete {
 		return "", fault.Terminalf(backupsv1alpha1.ReasonBackupNotReady,
 			"Backup %q is damaged, is being deleted, or lacks a complete state of application %q: choose another Backup",
 			reference.Name, p.Name)
 	}
-	hasTarget := options.text(joboptions.RecoveryTime) != "" || options.text(joboptions.RecoveryRevision) != ""
 	if moment := backupsv1alpha1.RecoveryTimeOf(reference); moment != "" && !hasTarget {
 		options[joboptions.RecoveryTime] = moment
 	}

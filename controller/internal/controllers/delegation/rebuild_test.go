@@ -2,6 +2,7 @@ package delegation
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -512,8 +513,12 @@ func TestARebuildFromAnImportedBackupStartsFromIt(t *testing.T) {
 	imported := &backupsv1alpha1.Backup{}
 	require.True(t, f.exists("nightly-etcd", imported))
 	imported.Labels = map[string]string{backupsv1alpha1.LabelImported: "true"}
+	// Only its change log has the control plane's first start.
+	const listed = backupsv1alpha1.MetadataControlPlanes
+	imported.Spec.DriverMetadata[listed] = strings.Replace(imported.Spec.DriverMetadata[listed], `"uid"`, `"notWhole":true,"uid"`, 1)
 	require.NoError(t, f.store.Update(t.Context(), imported))
 
+	f.requireEnded(f.rebuild("without-log", `{}`), backupsv1alpha1.ReasonBackupNotReady)
 	f.requireBack(f.rebuild("back", `{"recoveryRevision":77}`))
 	require.Equal(t, "nightly-etcd", f.ownDelegates()[0].Spec.BackupRef.Name)
 	require.EqualValues(t, 77, f.delegateOptions()["recoveryRevision"])
