@@ -21,7 +21,8 @@ import (
 func (r *restoration) replacesDryRun(job *backupsv1alpha1.RestoreJob) bool {
 	unattended := r.yes && r.wait && !r.skipDryRun
 	// A job that has recreated an application may fail without a report, although it has changed something.
-	if !unattended || r.targetCanMove() || isOfDeletedApplication(r.backup) && r.delegated() {
+	recreatesApplication := isOfDeletedApplication(r.backup) && r.delegated()
+	if !unattended || r.targetCanMove() || recreatesApplication {
 		return false
 	}
 	// The default method of the BackupClass may be unreadable, so only the job's options count.

@@ -84,5 +84,6 @@ func awaitsRestore(live *unstructured.Unstructured) bool {
 
 // ReturnsAsApplication reports whether the command has Cozystack create the control plane.
 func (o *Options) ReturnsAsApplication(cp *ControlPlane) bool {
-	return cp.Rebuilt || (o.Full && cp.IsApplication())
+	createdByFull := o.Full && cp.IsApplication()
+	return cp.Rebuilt || createdByFull
 }

@@ -67,7 +67,8 @@ func isRebuildJob(job *backupsv1alpha1.RestoreJob) bool {
 // can show that deletion, because the etcd was deleted too. newest is the end of the source's newest record.
 func (o *Options) questionOwnEtcd(t *EtcdPlan, newest time.Time) {
 	record := t.ownRecord
-	if record == nil || t.Refused() || t.Cluster != nil || t.Action != Restore {
+	restoresMissingEtcd := !t.Refused() && t.Cluster == nil && t.Action == Restore
+	if record == nil || !restoresMissingEtcd {
 		return
 	}
 	if record.Chosen || o.wishes().Includes(record.Name()) || namesEtcd(o.Include, t.Name) {

@@ -27,7 +27,11 @@ func (p *Planner) setAsideUnwanted(etcds []*EtcdPlan) []*EtcdPlan {
 
 // hasNoApplication reports whether the control plane of an own etcd is left out, or returns with another etcd.
 func (t *EtcdPlan) hasNoApplication() bool {
-	return t.ownRecord != nil && (len(t.Records) == 0 || t.VerdictOf(t.ownRecord) == state.LeftOut)
+	if t.ownRecord == nil {
+		return false
+	}
+	returnsElsewhere := len(t.Records) == 0
+	return returnsElsewhere || t.VerdictOf(t.ownRecord) == state.LeftOut
 }
 
 // hasIncluded reports whether --include-control-planes names one of an etcd's control planes.

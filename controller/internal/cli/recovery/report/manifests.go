@@ -23,7 +23,8 @@ func (r *Report) printManifests() error {
 		return nil
 	}
 	for _, t := range r.Etcds {
-		if t.Rebuilt() != nil || (t.Err != nil && !r.DryRun) {
+		hasFailed := t.Err != nil && !r.DryRun
+		if t.Rebuilt() != nil || hasFailed {
 			continue
 		}
 		if r.DryRun && r.ShowSecrets {

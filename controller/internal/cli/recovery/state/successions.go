@@ -36,7 +36,8 @@ func (r Reader) readSuccessions(ctx context.Context, s *State) error {
 // read, the user is asked about the lineages.
 func (r Reader) predecessorIn(ctx context.Context, s *State, lineage string) string {
 	copies := filterSnapshots(s.snapshots, func(snapshot *importer.Item) bool {
-		return snapshot.Lineage == lineage && snapshot.Sealed && snapshot.Usable() && !snapshot.InCluster
+		hasDocument := snapshot.Sealed && !snapshot.InCluster
+		return snapshot.Lineage == lineage && snapshot.Usable() && hasDocument
 	})
 	// The last copies may be from after the control plane's deletion.
 	for _, snapshot := range slices.Backward(copies[max(len(copies)-nearbySnapshots, 0):]) {
