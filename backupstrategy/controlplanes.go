@@ -13,6 +13,12 @@ func (p ManifestControlPlane) QualifiedName() string { return p.Namespace + "/" 
 // Prefix returns the prefix of the control plane's keys.
 func (p ManifestControlPlane) Prefix() string { return p.DataStoreSchema.Prefix() }
 
+// AwaitsStart reports whether the snapshot lacks data that the control plane should have after its next start.
+func (p ManifestControlPlane) AwaitsStart() bool {
+	incomplete := p.Starting || p.HalfRestored
+	return incomplete && !p.Deleting
+}
+
 // HasDerivedSchema reports whether Kamaji has derived the schema from the control plane's UID or name.
 func (p ManifestControlPlane) HasDerivedSchema() bool {
 	return p.DataStoreSchema.IsDerivedFrom(p.Namespace, p.Name, p.UID)

@@ -18,6 +18,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
@@ -148,6 +150,7 @@ func (a ownApplication) returnAfterCozystacksRebuild() {
 	a.logTime("Cozystack's rebuild serves its data", begun)
 	a.awaitCozyRelease(a.plane.name)
 	a.awaitHealthy()
+	a.plane.awaitBase(backupstrategy.Schema(a.plane.schema()), goodstate.Intact)
 	a.awaitExit(exitUsage, "restore "+deleted.lastBackup, a.asTenantAdmin("restore", "--to=latest", "--dry-run")...)
 
 	etcd := a.etcdCluster().UID

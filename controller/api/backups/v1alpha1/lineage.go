@@ -32,8 +32,9 @@ const LabelImported = "cozy-etcd.io/imported"
 // LabelFromFile is set on a Backup that was imported from a file, for readers that see only its metadata.
 const LabelFromFile = "cozy-etcd.io/from-file"
 
-// AnnotationAwaitsReady on a Backup names the control planes that had yet to start, as namespace/name and separated by
-// spaces. Once one of them is ready, the controller takes a run of the etcd's Plan, and removes the annotation.
+// AnnotationAwaitsReady on a Backup names the control planes that had yet to start or were half restored, as
+// namespace/name and separated by spaces. Once one of them is ready, the controller takes a run of the etcd's Plan, and
+// removes the annotation.
 const AnnotationAwaitsReady = "cozy-etcd.io/awaits-ready"
 
 // AnnotationHalfRestored on a TenantControlPlane means that a restore wrote only some of its keys. Any value counts.

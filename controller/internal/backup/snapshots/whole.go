@@ -103,7 +103,7 @@ func (m Manager) withKeys(
 func annotateStarting(backup *backupsv1alpha1.Backup) {
 	var names []string
 	for _, entry := range backupstrategy.ControlPlanesIn(backup) {
-		if entry.Starting {
+		if entry.AwaitsStart() {
 			names = append(names, entry.QualifiedName())
 		}
 	}

@@ -87,6 +87,7 @@ func TestBackupAndManifestRecordHalfRestoredControlPlanes(t *testing.T) {
 
 	b := s.backup("nightly")
 	require.True(t, meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionHalfRestored))
+	require.Contains(t, b.Annotations[backupsv1alpha1.AnnotationAwaitsReady], s.namespace+"/left")
 	manifest := backupstrategy.NewManifest(b, "nightly.db", nil)
 	require.Equal(t, b.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID], manifest.Lineage)
 	require.Len(t, manifest.ControlPlanes, 7)

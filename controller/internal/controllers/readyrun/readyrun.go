@@ -1,5 +1,5 @@
 // Package readyrun takes one run of a Plan when a control plane becomes ready that the etcd's newest Backup found still
-// starting. Without that run, the control plane would have no Backup until the next scheduled one.
+// starting or half restored. Without that run, the control plane would have no Backup until the next scheduled one.
 package readyrun
 
 import (
@@ -28,6 +28,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
@@ -110,14 +111,21 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 
 func (r *Reconciler) hasReadyControlPlane(ctx context.Context, backup *backupsv1alpha1.Backup) (bool, error) {
 	for _, entry := range backupstrategy.ControlPlanesIn(backup) {
-		if !entry.Starting {
+		if !entry.AwaitsStart() {
 			continue
 		}
 		plane := &kamajiv1alpha1.TenantControlPlane{}
 		if err := r.Get(ctx, client.ObjectKey{Namespace: entry.Namespace, Name: entry.Name}, plane); client.IgnoreNotFound(err) != nil {
 			return false, err
 		}
-		if life.Of(plane).Is(life.OfEntry(entry)) && life.IsReady(plane) {
+		if !life.Of(plane).Is(life.OfEntry(entry)) || !life.IsReady(plane) {
+			continue
+		}
+		state, err := kamaji.RestoreStateOf(ctx, r.Uncached, plane)
+		if err != nil {
+			return false, err
+		}
+		if !state.HalfRestored() {
 			return true, nil
 		}
 	}

@@ -95,6 +95,23 @@ func TestAControlPlaneGetsOneSnapshotOnceItIsReady(t *testing.T) {
 	require.Len(t, f.runsAfter(f.backup(b.Name, takenAt)), 1)
 }
 
+// Cozystack's rebuild gives the application a new etcd, whose first base is taken while the keys are written.
+func TestAHalfRestoredControlPlaneGetsOneSnapshotOnceItIsRestored(t *testing.T) {
+	f := newFixture(t)
+	b := f.backup("nightly-30000000-base", takenAt)
+	b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = `[{"namespace":"b","name":"kube","dataStore":"a",` +
+		`"dataStoreSchema":"1","uid":"1","halfRestored":true}]`
+	require.NoError(t, f.Update(t.Context(), b))
+
+	plane := f.controlPlane("1", "Ready")
+	plane.Annotations = map[string]string{backupsv1alpha1.AnnotationHalfRestored: "true"}
+	require.NoError(t, f.Update(t.Context(), plane))
+	require.Empty(t, f.runsAfter(b), "it was started with only some of its keys")
+
+	f.controlPlane("1", "Ready")
+	require.Len(t, f.runsAfter(b), 1)
+}
+
 func TestTheRunExpiresLikeABaseAndDisplacesNoScheduledBackup(t *testing.T) {
 	b := newFixture(t).backup(retentionpolicy.ReadyRunName("nightly", "manual", takenAt), takenAt)
 	b.Spec.PlanRef = &corev1.LocalObjectReference{Name: "nightly"}
