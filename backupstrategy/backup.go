@@ -105,7 +105,8 @@ func NewBackup(r BackupRequest) (*backupsv1alpha1.Backup, error) {
 	metadata := r.Facts.Metadata()
 	metadata[backupsv1alpha1.MetadataBackupName] = r.Snapshot
 	// Cozystack's driver falls back on this location, and would restore one control plane in place of the whole etcd.
-	if r.Facts.OnlyPrefix == "" {
+	// It cannot read an encrypted snapshot either, and would notice that only after it has deleted the cluster.
+	if r.Facts.OnlyPrefix == "" && !r.Destination.Encrypted() {
 		maps.Copy(metadata, cozystackMetadata(r.Destination))
 	}
 	artifact := r.Artifact
@@ -198,7 +199,7 @@ func cozystackMetadata(d Destination) map[string]string {
 func underlyingResources(r BackupRequest) ([]byte, error) {
 	d := r.Destination
 	raw, err := json.Marshal(backupsv1alpha1.UnderlyingSnapshot{
-		Kind:       underlyingKind(r.Facts.OnlyPrefix),
+		Kind:       underlyingKind(d, r.Facts.OnlyPrefix),
 		APIVersion: backupsv1alpha1.UnderlyingSnapshotAPIVersion,
 		Destination: backupsv1alpha1.UnderlyingDestination{S3: &backupsv1alpha1.UnderlyingS3{
 			Bucket:                d.Bucket,

@@ -34,6 +34,7 @@ func Check(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClas
 		problems = append(problems, err.Error())
 	}
 
+	problems = append(problems, checkPrivateSecrets(strategy)...)
 	problems = append(problems, checkNames(strategy, classes)...)
 	s3 := strategy.Spec.Template.Destination.S3
 	if s3 == nil {

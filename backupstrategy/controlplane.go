@@ -39,17 +39,21 @@ func suffixFor(onlyPrefix string) string {
 
 // Snapshot returns the object of a snapshot. onlyPrefix is empty for a snapshot of a whole etcd.
 func (d Destination) Snapshot(name, onlyPrefix string) S3Object {
-	object := d.Object(strings.TrimSuffix(d.ObjectKey(name), SnapshotSuffix) + suffixFor(onlyPrefix))
+	object := d.Object(d.snapshotKey(name + suffixFor(onlyPrefix)))
 	object.OnlyPrefix = onlyPrefix
 	return object
 }
 
-// underlyingKind returns the kind in status.underlyingResources of a Backup with this OnlyPrefix.
-func underlyingKind(onlyPrefix string) string {
-	if onlyPrefix == "" {
+// underlyingKind returns the kind in status.underlyingResources of a Backup with this folder and OnlyPrefix.
+func underlyingKind(folder Destination, onlyPrefix string) string {
+	switch {
+	case onlyPrefix != "":
+		return backupsv1alpha1.UnderlyingControlPlaneKind
+	case folder.Encrypted():
+		return backupsv1alpha1.UnderlyingEncryptedKind
+	default:
 		return backupsv1alpha1.UnderlyingSnapshotKind
 	}
-	return backupsv1alpha1.UnderlyingControlPlaneKind
 }
 
 // manifestKind returns the kind of the manifest of a snapshot with this OnlyPrefix.

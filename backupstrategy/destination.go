@@ -22,12 +22,15 @@ type Destination struct {
 	ForcePathStyle        bool     `json:"forcePathStyle,omitempty"`
 	CredentialsSecretName string   `json:"credentialsSecretName"` // a Secret in the application's namespace
 	TLS                   StoreTLS `json:"tls,omitzero"`
+	// Private means that the Secrets are in the controller's namespace instead. Only a strategy can say so.
+	Private bool `json:"private,omitempty"`
 }
 
 // EqualButForSecret reports whether two destinations differ at most in the name of their Secret, and in how the
 // store's certificate is verified.
 func (d Destination) EqualButForSecret(other Destination) bool {
 	d.CredentialsSecretName = other.CredentialsSecretName
+	d.Private = other.Private
 	return d.EqualButForTLS(other)
 }
 
@@ -47,16 +50,24 @@ func (d Destination) Object(key string) S3Object {
 		ForcePathStyle:        d.ForcePathStyle,
 		CredentialsSecretName: d.CredentialsSecretName,
 		TLS:                   d.TLS,
+		Private:               d.Private,
 	}
 }
 
 // ObjectKey returns the key of a snapshot, exactly as the operator builds it: the prefix, a slash unless the prefix
-// ends in one, the snapshot's name and ".db". Nothing else is trimmed.
+// ends in one, the snapshot's name and ".db". Nothing else is trimmed. An encrypted folder adds EncryptedSuffix.
 func (d Destination) ObjectKey(snapshot string) string {
-	if d.Prefix == "" || strings.HasSuffix(d.Prefix, "/") {
-		return d.Prefix + snapshot + SnapshotSuffix
+	return d.snapshotKey(snapshot + SnapshotSuffix)
+}
+
+func (d Destination) snapshotKey(file string) string {
+	if d.Encrypted() {
+		file += EncryptedSuffix
 	}
-	return d.Prefix + "/" + snapshot + SnapshotSuffix
+	if d.Prefix == "" || strings.HasSuffix(d.Prefix, "/") {
+		return d.Prefix + file
+	}
+	return d.Prefix + "/" + file
 }
 
 // URI returns the URI of a snapshot, as the operator reports it.
@@ -102,6 +113,8 @@ type S3Object struct {
 	Checksum              string   `json:"checksum,omitempty"`  // sha256:<hex>, or empty if unknown
 	// OnlyPrefix is the prefix of the keys in a snapshot of one control plane. It is empty for any other object.
 	OnlyPrefix string `json:"onlyPrefix,omitempty"`
+	// Private is as in Destination.
+	Private bool `json:"private,omitempty"`
 }
 
 // Folder returns the destination that contains the object.
@@ -114,6 +127,7 @@ func (o S3Object) Folder() Destination {
 		ForcePathStyle:        o.ForcePathStyle,
 		CredentialsSecretName: o.CredentialsSecretName,
 		TLS:                   o.TLS,
+		Private:               o.Private,
 	}
 }
 

@@ -63,7 +63,7 @@ func MovedFolder(folder Destination, application corev1.TypedLocalObjectReferenc
 
 	object, _, err := t.match(b, folder.Object(folder.ObjectKey("snapshot")))
 	unchanged := object.Endpoint == folder.Endpoint && object.CredentialsSecretName == folder.CredentialsSecretName &&
-		object.TLS == folder.TLS
+		object.TLS == folder.TLS && object.Private == folder.Private
 	if err != nil || unchanged {
 		return Destination{}, false
 	}

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 
+	"k8s.io/utils/ptr"
+
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -68,7 +70,8 @@ func claimedDestination(b *backupsv1alpha1.Backup) (Destination, error) {
 	}
 
 	// The kind has to agree with spec.driverMetadata, so an edit of only one of them leaves the Backup unreadable.
-	kind := underlyingKind(OnlyPrefix(b))
+	s3 := doc.Destination.S3
+	kind := underlyingKind(Destination{Prefix: ptr.Deref(s3, backupsv1alpha1.UnderlyingS3{}).Key}, OnlyPrefix(b))
 	knownKind := doc.Kind == kind
 	knownVersion := doc.APIVersion == backupsv1alpha1.UnderlyingSnapshotAPIVersion
 	if !knownKind || !knownVersion {
@@ -77,7 +80,6 @@ func claimedDestination(b *backupsv1alpha1.Backup) (Destination, error) {
 			kind, backupsv1alpha1.UnderlyingSnapshotAPIVersion)
 	}
 
-	s3 := doc.Destination.S3
 	if s3 == nil || s3.Bucket == "" {
 		return Destination{}, backupUnreadable(b, "status.underlyingResources.destination.s3 names no bucket")
 	}

@@ -3,9 +3,11 @@ package backupstrategy
 import (
 	"encoding/json"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
@@ -23,6 +25,8 @@ type Trust struct {
 	Strategy    *strategyv1alpha1.Etcd
 	Classes     []backupsv1alpha1.BackupClass // all BackupClasses
 	Application map[string]any                // in the job's own namespace
+	// Namespace is the job's namespace, or nil. Without it, no folder of a private store is trusted.
+	Namespace metav1.Object
 }
 
 // TrustedSource returns the object that a Backup refers to, if the administrator's templates render the same
@@ -44,14 +48,10 @@ func RemovableSource(b *backupsv1alpha1.Backup, t Trust) (S3Object, error) {
 		return S3Object{}, err
 	}
 
-	selector := backupsv1alpha1.ApplicationSelector{
-		APIGroup: b.Spec.ApplicationRef.APIGroup,
-		Kind:     b.Spec.ApplicationRef.Kind,
+	if object.Private {
+		return object, nil // checkOwner has accepted the folder.
 	}
-
-	entry := backupsv1alpha1.BackupClassStrategy{Application: selector, Parameters: trusted.parameters}
-	template := strategyv1alpha1.EtcdTemplate{Destination: strategyv1alpha1.EtcdDestination{S3: trusted.template}}
-	if err := checkIsolation(template, entry); err != nil {
+	if err := trusted.checkIsolation(b); err != nil {
 		return S3Object{}, destinationMismatch(b,
 			"nothing is deleted from a destination of strategy %q that several tenants may share: %w",
 			t.Strategy.Name, err)
@@ -89,13 +89,27 @@ func (t Trust) match(b *backupsv1alpha1.Backup, claimed S3Object) (S3Object, *tr
 
 	closest := difference{}
 	var matching []trustedDestination
+	var refusal error
 	for _, trusted := range candidates {
-		diff := firstDifference(claimed, trusted.Destination, moves)
-		if diff.field == "" {
-			matching = append(matching, trusted)
-		} else if diff.rank > closest.rank {
-			closest = diff
+		// The claimed UID only selects among the subfolders of a private destination. checkOwner then judges it.
+		trusted.Destination = trusted.OfNamespace(types.UID(claimed.Folder().NamespaceUID()))
+		if diff := firstDifference(claimed, trusted.Destination, moves); diff.field != "" {
+			if diff.rank > closest.rank {
+				closest = diff
+			}
+			continue
 		}
+		if trusted.Private {
+			if err := t.checkOwner(b, trusted); err != nil {
+				refusal = err
+				continue
+			}
+		}
+		matching = append(matching, trusted)
+	}
+	// The switch to a private store revokes the keys in tenants' namespaces.
+	if slices.ContainsFunc(matching, func(d trustedDestination) bool { return d.Private }) {
+		matching = slices.DeleteFunc(matching, func(d trustedDestination) bool { return !d.Private })
 	}
 	if len(matching) > 0 {
 		// A destination with the claimed Secret wins. Without one, the credentials were rotated into another Secret.
@@ -108,10 +122,13 @@ func (t Trust) match(b *backupsv1alpha1.Backup, claimed S3Object) (S3Object, *tr
 		claimed.ForcePathStyle = trusted.ForcePathStyle
 		claimed.CredentialsSecretName = trusted.CredentialsSecretName
 		claimed.TLS = trusted.TLS
+		claimed.Private = trusted.Private
 		return claimed, trusted, nil
 	}
 
 	switch {
+	case refusal != nil:
+		return S3Object{}, nil, refusal
 	case movesErr != nil:
 		return S3Object{}, nil, destinationMismatch(b, "strategy %q: %w", t.Strategy.Name, movesErr)
 	case closest.field != "":
@@ -141,6 +158,18 @@ type trustedDestination struct {
 	current bool
 }
 
+// checkIsolation returns an error if the template gives several applications of the Backup's kind one destination.
+func (d trustedDestination) checkIsolation(b *backupsv1alpha1.Backup) error {
+	selector := backupsv1alpha1.ApplicationSelector{
+		APIGroup: b.Spec.ApplicationRef.APIGroup,
+		Kind:     b.Spec.ApplicationRef.Kind,
+	}
+
+	entry := backupsv1alpha1.BackupClassStrategy{Application: selector, Parameters: d.parameters}
+	template := strategyv1alpha1.EtcdTemplate{Destination: strategyv1alpha1.EtcdDestination{S3: d.template}}
+	return checkIsolation(template, entry)
+}
+
 // destinations renders every destination that the strategy may have used. It skips the templates that fail to render.
 // The problem is the last such failure, or else an error in the annotation that lists previous destinations. The
 // returned destinations are valid even if there is a problem.
@@ -148,11 +177,17 @@ func (t Trust) destinations(b *backupsv1alpha1.Backup) (all []trustedDestination
 	previous, problem := t.previousTemplates()
 	entries := EntryParameters(t.Classes, b)
 	add := func(tmpl *strategyv1alpha1.EtcdS3, parameters map[string]string) {
-		d, err := renderForReading(tmpl, t.Application, parameters)
+		private := isPrivate(t.Strategy, tmpl)
+		application := t.Application
+		if private {
+			application = onlyNames(application)
+		}
+		d, err := renderForReading(tmpl, application, parameters)
 		if err != nil {
 			problem = err
 			return
 		}
+		d.Private = private
 		current := tmpl == t.Strategy.Spec.Template.Destination.S3
 		all = append(all, trustedDestination{Destination: d, template: tmpl, parameters: parameters, current: current})
 	}
@@ -268,8 +303,7 @@ func firstDifference(claimed S3Object, trusted Destination, moves endpointMoves)
 		return difference{field: "endpoint", got: endpoint, want: trusted.Endpoint, rank: rankEndpoint}
 	}
 
-	name, hasExtension := strings.CutSuffix(path.Base(claimed.Key), suffixFor(claimed.OnlyPrefix))
-	isSnapshot := hasExtension && name != ""
+	name, _, isSnapshot := SnapshotNameOf(claimed.Key)
 	if !isSnapshot || claimed.Key != trusted.Snapshot(name, claimed.OnlyPrefix).Key {
 		want := trusted.Snapshot("<name>", claimed.OnlyPrefix).Key
 		return difference{field: "key", got: claimed.Key, want: want, rank: rankKey}

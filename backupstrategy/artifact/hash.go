@@ -121,6 +121,13 @@ func Seal(ctx context.Context, f *os.File) (Sums, error) {
 	return h.seal(f)
 }
 
+// HashStream computes the sums of what write produces.
+func HashStream(write func(io.Writer) error) (Sums, error) {
+	h := newHasher()
+	err := write(h)
+	return h.sums(), err
+}
+
 // HashFile computes the sums of a file.
 func HashFile(ctx context.Context, path string) (Sums, error) {
 	f, err := os.Open(path)

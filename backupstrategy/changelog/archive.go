@@ -11,9 +11,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-// maxStalls is how often in a row a broken download is resumed without receiving a byte.
-const maxStalls = 3
-
 // errVersionKept means that a lock or a missing permission prevents the permanent deletion of an object.
 var errVersionKept = errors.New("the bucket refuses to delete the object's version")
 
@@ -56,8 +53,12 @@ func In(b Bucket, prefix string) Directory {
 
 // Beside returns the change log directory that is next to a snapshot.
 func Beside(b Bucket, snapshotKey string) Directory {
-	snapshotDirectory := snapshotKey[:strings.LastIndexByte(snapshotKey, '/')+1]
-	return In(b, snapshotDirectory)
+	return bucketDirectory{bucket: b, root: PrefixBeside(snapshotKey)}
+}
+
+// PrefixBeside returns the prefix of all keys in the change log directory that is next to a snapshot.
+func PrefixBeside(snapshotKey string) string {
+	return snapshotKey[:strings.LastIndexByte(snapshotKey, '/')+1] + "changelog/"
 }
 
 // bucketDirectory is the Directory of an application in a Bucket.
@@ -144,14 +145,7 @@ func (d bucketDirectory) listObjects(ctx context.Context, prefix string) iter.Se
 
 // Open implements Archive. The stream resumes when the connection breaks.
 func (d bucketDirectory) Open(ctx context.Context, name string) (io.ReadCloser, error) {
-	openAt := func(offset int64) (io.ReadCloser, error) {
-		return d.bucket.Get(ctx, d.root+name, store.Range{Offset: offset})
-	}
-	body, err := openAt(0)
-	if err != nil {
-		return nil, err
-	}
-	return &resumingReader{ReadCloser: body, openAt: openAt}, nil
+	return store.GetResuming(ctx, d.bucket, d.root+name, store.Range{})
 }
 
 // Put implements Directory.
@@ -201,38 +195,4 @@ func (d bucketDirectory) deleteWithoutHiding(ctx context.Context, name string) e
 // deleteUnversioned deletes an object with a single request. In a versioned bucket, it would only hide the object.
 func (d bucketDirectory) deleteUnversioned(ctx context.Context, name string) error {
 	return d.bucket.Delete(ctx, d.root+name)
-}
-
-// resumingReader continues a download with a new request when the connection breaks. It needs no ETag to notice a
-// changed object, because the caller verifies the hash of what it has read.
-type resumingReader struct {
-	io.ReadCloser
-	openAt func(offset int64) (io.ReadCloser, error)
-	offset int64
-}
-
-// Read implements io.Reader.
-func (r *resumingReader) Read(p []byte) (int, error) {
-	for stalls := 0; ; stalls++ {
-		n, readErr := r.ReadCloser.Read(p)
-		r.offset += int64(n)
-		connectionBroke := errors.Is(readErr, store.ErrUnavailable)
-		if !connectionBroke || stalls == maxStalls {
-			return n, readErr
-		}
-
-		body, openErr := r.openAt(r.offset)
-		if errors.Is(openErr, store.ErrNotFound) {
-			return n, openErr
-		}
-		if openErr != nil {
-			return n, readErr
-		}
-
-		_ = r.Close()
-		r.ReadCloser = body
-		if n > 0 {
-			return n, nil
-		}
-	}
 }

@@ -101,14 +101,19 @@ func (r *Reader) open() error {
 		return err
 	}
 
+	r.decoder, err = NewDecoder(compressed)
+	return err
+}
+
+// NewDecoder returns a decompressor for what Encode has compressed. The caller must close it.
+func NewDecoder(compressed io.Reader) (*zstd.Decoder, error) {
 	// With a concurrency of 1, the decoder works only within Read, and on one block at a time.
-	r.decoder, err = zstd.NewReader(compressed,
+	return zstd.NewReader(compressed,
 		zstd.WithDecoderConcurrency(1),
 		zstd.WithDecoderLowmem(false),
 		zstd.WithDecoderMaxWindow(maxDecoderWindow),
 		zstd.WithDecoderMaxMemory(maxDecoderWindow),
 	)
-	return err
 }
 
 // verifyEnd returns io.EOF if the stream ends here, and has the recorded size and checksum. Otherwise it returns what

@@ -126,19 +126,25 @@ func (b Bucket) writeData(ctx context.Context, request Request, attempt string) 
 
 // encodeSnapshot compresses and encrypts the snapshot of a request.
 func encodeSnapshot(to io.Writer, request Request) error {
-	encrypter, err := age.Encrypt(to, request.Recipients...)
+	write := func(compressor io.Writer) error { return copySnapshot(compressor, request) }
+	return Encode(to, request.Recipients, encoderWindowFor(request.SizeBytes), write)
+}
+
+// Encode compresses and encrypts the snapshot that write produces. The compressor's window has a power of two bytes.
+func Encode(to io.Writer, recipients []age.Recipient, window int, write func(io.Writer) error) error {
+	encrypter, err := age.Encrypt(to, recipients...)
 	if err != nil {
 		return fmt.Errorf("encrypt the snapshot: %w", err)
 	}
 	compressor, err := zstd.NewWriter(encrypter,
-		zstd.WithWindowSize(encoderWindowFor(request.SizeBytes)),
+		zstd.WithWindowSize(window),
 		zstd.WithEncoderConcurrency(2),
 	)
 	if err != nil {
 		return fmt.Errorf("compress the snapshot: %w", err)
 	}
 
-	copyErr := copySnapshot(compressor, request)
+	copyErr := write(compressor)
 	closeErr := compressor.Close()
 	if err := errors.Join(copyErr, closeErr); err != nil {
 		// The error is not wrapped, because a wrapped io.EOF would look like the end of the stream to the upload.
@@ -157,9 +163,9 @@ func encoderWindowFor(snapshotBytes int64) int {
 }
 
 // copySnapshot passes the snapshot of a request to a compressor, and checks the snapshot's size.
-func copySnapshot(compressor *zstd.Encoder, request Request) error {
+func copySnapshot(compressor io.Writer, request Request) error {
 	// The extra byte reveals a snapshot that is too long.
-	size, err := compressor.ReadFrom(io.LimitReader(request.Snapshot, request.SizeBytes+1))
+	size, err := io.Copy(compressor, io.LimitReader(request.Snapshot, request.SizeBytes+1))
 	if err != nil {
 		return err
 	}

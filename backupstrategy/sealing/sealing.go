@@ -91,6 +91,11 @@ func Identities(file io.Reader) ([]age.Identity, error) {
 func SealDocument(document Secrets, to []age.Recipient) ([]byte, error) {
 	document.Kind = Kind
 	document.APIVersion = APIVersion
+	return Seal(document, to)
+}
+
+// Seal is SealDocument for a document that embeds Secrets, and has its kind and version set.
+func Seal(document any, to []age.Recipient) ([]byte, error) {
 
 	var sealed bytes.Buffer
 	if err := encryptJSON(&sealed, document, to); err != nil {
@@ -99,7 +104,7 @@ func SealDocument(document Secrets, to []age.Recipient) ([]byte, error) {
 	return sealed.Bytes(), nil
 }
 
-func encryptJSON(out io.Writer, document Secrets, to []age.Recipient) error {
+func encryptJSON(out io.Writer, document any, to []age.Recipient) error {
 	w, err := age.Encrypt(out, to...)
 	if err != nil {
 		return err

@@ -21,6 +21,7 @@ var userAnnotations = []string{
 	"defragment", "defragment-free", "defragment-full", "deletion-policy", "former-destinations", "moved-endpoints",
 	"next-proof", "release-lineages", "remove", "secrets-recipients", "skip-download-check",
 	"skip-pod-dry-run", "autoscaling", "isolate-control-planes", "allow-empty-etcd",
+	"private-store", "inherited-folders",
 }
 
 // otherNames are the remaining annotations, labels, finalizers and metadata keys in the domain. They are never

@@ -94,7 +94,7 @@ type BackupArtifact struct {
 // server does not serve it as a kind.
 // +kubebuilder:object:generate=false
 type UnderlyingSnapshot struct {
-	// Kind must be UnderlyingSnapshotKind or UnderlyingControlPlaneKind.
+	// Kind must be UnderlyingSnapshotKind, UnderlyingEncryptedKind or UnderlyingControlPlaneKind.
 	Kind string `json:"kind"`
 	// APIVersion must be UnderlyingSnapshotAPIVersion.
 	APIVersion string `json:"apiVersion"`

@@ -175,4 +175,6 @@ const (
 	// UnderlyingControlPlaneKind is the kind for a snapshot of one control plane. A program that does not know it
 	// refuses the Backup.
 	UnderlyingControlPlaneKind = "EtcdControlPlaneSnapshot"
+	// UnderlyingEncryptedKind is the kind for an encrypted snapshot of a whole etcd, for the same reason.
+	UnderlyingEncryptedKind = "EtcdEncryptedSnapshot"
 )

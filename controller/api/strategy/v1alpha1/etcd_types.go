@@ -8,6 +8,9 @@ import (
 // EtcdKind is the kind of the strategy in the strategyRef of a BackupClass.
 const EtcdKind = "Etcd"
 
+// ConditionPrivate is set while a strategy uses a private store. Its lastTransitionTime is the time of the switch.
+const ConditionPrivate = "Private"
+
 // Etcd is the backup strategy that stores etcd snapshots in S3 and restores them.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status

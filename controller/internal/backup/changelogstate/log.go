@@ -66,7 +66,7 @@ func (l Log) ID() string { return l.Head.LogID }
 // Source returns an imaginary snapshot in the log's destination. It serves to open the store or the log's directory:
 // the functions for that expect a snapshot, but use only its folder.
 func (l Log) Source() location.Source {
-	return location.Source{S3Object: l.Destination.Object(l.Destination.Prefix + "x.db")}
+	return location.Snapshot(l.Destination, "x")
 }
 
 // WithAuthChange returns a copy of the log with another change of users or roles. If there are too many changes, it

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/private"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
@@ -37,6 +38,8 @@ const (
 	// storeAttempts is the number of attempts for each request to the store. It is low, because the watch waits during
 	// a request, and the capture retries on its own.
 	storeAttempts = 2
+	// identityInterval is how long segments may still be encrypted for the previous identity of a private store.
+	identityInterval = 10 * time.Minute
 )
 
 // sharedResources holds the clients and the limits that all tenants share.
@@ -165,20 +168,20 @@ func (t *tenant) readMembers(ctx context.Context, assignment changelogstate.Assi
 	return dials, nil
 }
 
-// Store implements capture.Access. It reads the tenant's S3 credentials, and the controller's key that signs segments.
+// Store implements capture.Access. It reads the S3 credentials, and the controller's key that signs segments.
 func (t *tenant) Store(ctx context.Context, assignment changelogstate.Assignment) (capture.Store, error) {
 	destination := assignment.Destination
 
-	secret := &corev1.Secret{}
 	var config s3.Config
+	var keys private.Keys
 	var signer *changelog.Signer
 	err := t.withReadSlot(ctx, func(ctx context.Context) (err error) {
-		secretName := client.ObjectKey{Namespace: t.name.Namespace, Name: destination.CredentialsSecretName}
-		if err := t.Client.Get(ctx, secretName, secret); err != nil {
-			return fmt.Errorf("read Secret %q with the S3 credentials: %w", secretName.Name, err)
+		if destination.Private {
+			config, keys, err = credentials.ReadPrivate(ctx, t.Client, t.Namespace, destination)
+		} else {
+			config, err = t.readConfig(ctx, destination)
 		}
-		config = location.StoreConfig(destination, secret.Data, credentials.Describe(secret))
-		if err := storeca.AddNamespaceTrust(ctx, t.Client, secretName.Namespace, destination.TLS, &config); err != nil {
+		if err != nil {
 			return err
 		}
 		signer, err = changelogstate.Signer(ctx, t.Client, t.Namespace)
@@ -187,14 +190,30 @@ func (t *tenant) Store(ctx context.Context, assignment changelogstate.Assignment
 	if err != nil {
 		return capture.Store{}, err
 	}
-	if key, problem := backupstrategy.CredentialsProblem(secret.Data); problem != "" {
-		return capture.Store{}, fmt.Errorf("Secret %q with the S3 credentials: key %s %s", secret.Name, key, problem)
-	}
 
 	config.MaxAttempts = storeAttempts
-	return capture.Store{
-		Directory: changelog.In(t.bucketFor(config), destination.Prefix),
+	store := capture.Store{
+		Directory: changelog.In(private.Store{Store: t.bucketFor(config), Keys: keys}, destination.Prefix),
 		Signer:    signer,
 		Uploads:   t.uploadSlotsFor(destination.Endpoint),
-	}, nil
+	}
+	if destination.Private {
+		store.Expires = time.Now().Add(identityInterval)
+	}
+	return store, nil
+}
+
+// readConfig returns the configuration of a store whose credentials are in the tenant's namespace.
+func (t *tenant) readConfig(ctx context.Context, destination backupstrategy.Destination) (s3.Config, error) {
+	secret := &corev1.Secret{}
+	secretName := client.ObjectKey{Namespace: t.name.Namespace, Name: destination.CredentialsSecretName}
+	if err := t.Client.Get(ctx, secretName, secret); err != nil {
+		return s3.Config{}, fmt.Errorf("read Secret %q with the S3 credentials: %w", secretName.Name, err)
+	}
+	if key, problem := backupstrategy.CredentialsProblem(secret.Data); problem != "" {
+		return s3.Config{}, fmt.Errorf("Secret %q with the S3 credentials: key %s %s", secret.Name, key, problem)
+	}
+	config := location.StoreConfig(destination, secret.Data, credentials.Describe(secret))
+	err := storeca.AddNamespaceTrust(ctx, t.Client, secretName.Namespace, destination.TLS, &config)
+	return config, err
 }

@@ -189,7 +189,7 @@ func (c *Copier) refresh(
 
 // providesSecretFor reports whether copying is configured, and the destination takes its credentials from the copy.
 func (c *Copier) providesSecretFor(to backupstrategy.Destination) bool {
-	return c != nil && c.sourceOf(to.CredentialsSecretName).Name != ""
+	return c != nil && !to.Private && c.sourceOf(to.CredentialsSecretName).Name != ""
 }
 
 // sourceOf returns the Secret that is copied under a name. The result is empty if there is none.

@@ -73,6 +73,15 @@ func (app *application) applyListed(listed history, loadNumber int) {
 
 // Succeeded records a successful BackupJob and the size of its snapshot. The snapshot may be nil.
 func (t *Tracker) Succeeded(job *backupsv1alpha1.BackupJob, snapshot *etcdv1alpha2.EtcdSnapshot) {
+	if snapshot == nil || snapshot.Status.Artifact == nil {
+		t.SucceededWith(job, time.Time{}, 0)
+		return
+	}
+	t.SucceededWith(job, snapshot.CreationTimestamp.Time, snapshot.Status.Artifact.SizeBytes)
+}
+
+// SucceededWith is Succeeded for a job without an EtcdSnapshot. A size of 0 is unknown.
+func (t *Tracker) SucceededWith(job *backupsv1alpha1.BackupJob, takenAt time.Time, bytes int64) {
 	key := client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.ApplicationRef.Name}
 	t.update(key, func(app *application) {
 		completed := job.Status.CompletedAt.Time
@@ -80,13 +89,8 @@ func (t *Tracker) Succeeded(job *backupsv1alpha1.BackupJob, snapshot *etcdv1alph
 		app.addCompletion(completed)
 		app.loadAtLastSuccess = t.latestLoad
 
-		sizeIsKnown := snapshot != nil && snapshot.Status.Artifact != nil
-		if sizeIsKnown && job.Status.BackupRef != nil {
-			app.addSize(backupSize{
-				backup:  job.Status.BackupRef.Name,
-				takenAt: snapshot.CreationTimestamp.Time,
-				bytes:   snapshot.Status.Artifact.SizeBytes,
-			})
+		if bytes > 0 && job.Status.BackupRef != nil {
+			app.addSize(backupSize{backup: job.Status.BackupRef.Name, takenAt: takenAt, bytes: bytes})
 		}
 	})
 }

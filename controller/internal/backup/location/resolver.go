@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
@@ -179,11 +180,15 @@ func preferredFolder(
 func writesTo(
 	trust backupstrategy.Trust, ref corev1.TypedLocalObjectReference, folder backupstrategy.Destination,
 ) (backupstrategy.Destination, bool) {
+	var namespaceUID types.UID
+	if trust.Namespace != nil {
+		namespaceUID = trust.Namespace.GetUID()
+	}
 	next := &backupsv1alpha1.Backup{}
 	next.Spec.ApplicationRef = ref
 	next.Spec.StrategyRef = backupstrategy.StrategyRef(trust.Strategy.Name)
 	for _, parameters := range backupstrategy.EntryParameters(trust.Classes, next) {
-		destination, err := backupstrategy.Render(trust.Strategy.Spec.Template, trust.Application, parameters)
+		destination, err := backupstrategy.RenderIn(trust.Strategy, trust.Application, parameters, namespaceUID)
 		if err == nil && destination.EqualButForTLS(folder) {
 			return destination, true
 		}
@@ -200,7 +205,43 @@ func (r Resolver) readTrust(
 		return backupstrategy.Trust{}, fmt.Errorf("list BackupClasses: %w", err)
 	}
 	application, err := r.applicationForTemplates(ctx, strategy, ref, namespace)
-	return backupstrategy.Trust{Strategy: strategy, Classes: classes.Items, Application: application}, err
+	trust := backupstrategy.Trust{Strategy: strategy, Classes: classes.Items, Application: application}
+	if err != nil || !backupstrategy.UsesPrivateStore(strategy) {
+		return trust, err
+	}
+	trust.Namespace, err = r.readNamespace(ctx, namespace)
+	return trust, client.IgnoreNotFound(err)
+}
+
+// +kubebuilder:rbac:groups="",resources=namespaces,verbs=get
+
+// readNamespace bypasses the cache, which could still have an earlier namespace of the name, or lack the annotation
+// that an import has just set.
+func (r Resolver) readNamespace(ctx context.Context, name string) (metav1.Object, error) {
+	namespace := &corev1.Namespace{}
+	if err := r.Reader.Get(ctx, client.ObjectKey{Name: name}, namespace); err != nil {
+		return nil, fmt.Errorf("read Namespace %q: %w", name, err)
+	}
+	return namespace, nil
+}
+
+// FolderForWriting returns where a namespace stores new objects beside those of a trusted folder. In a private store
+// that is the namespace's own encrypted folder, even if the given one is plain or inherited.
+func (r Resolver) FolderForWriting(
+	ctx context.Context, namespace string, folder backupstrategy.Destination,
+) (backupstrategy.Destination, error) {
+	if !folder.Private {
+		return folder, nil
+	}
+	owner, err := r.readNamespace(ctx, namespace)
+	if err != nil {
+		return backupstrategy.Destination{}, err
+	}
+	own := folder.OfNamespace(owner.GetUID())
+	if !own.Encrypted() {
+		return backupstrategy.Destination{}, fmt.Errorf("the UID %q of namespace %q is not a UUID", owner.GetUID(), namespace)
+	}
+	return own, nil
 }
 
 // applicationForTemplates returns the application object that the strategy's templates are rendered with. It reads the
@@ -273,6 +314,10 @@ func (r Resolver) BackupRequest(
 
 	request.Strategy = strategy.Name
 	request.Parameters = entry.Parameters
-	request.Destination, err = backupstrategy.Render(strategy.Spec.Template, application, entry.Parameters)
+	folder, err := backupstrategy.RenderIn(strategy, application, entry.Parameters, "")
+	if err != nil {
+		return request, err
+	}
+	request.Destination, err = r.FolderForWriting(ctx, namespace, folder)
 	return request, err
 }

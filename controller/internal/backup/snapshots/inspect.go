@@ -64,7 +64,7 @@ func (m Manager) Inspect(
 	// err is handled further down. LoadClientTLS may have failed only on the client certificate, and access can then
 	// still verify the server certificate.
 	access, err := etcd.LoadClientTLS(ctx, m.Reader, cluster)
-	if rejection := access.VerifyServer(snapshotHost(cluster)); rejection != nil {
+	if rejection := access.VerifyServer(snapshotHost(cluster)); rejection != nil && !m.OwnTransfer {
 		return facts, etcd.Status{}, m.fixCertificate(ctx, cluster, access, rejection)
 	}
 	var status etcd.Status
@@ -93,10 +93,16 @@ func (m Manager) Inspect(
 
 // Revision returns a cluster's revision by a linearizable read, through the first member that serves one.
 func (m Manager) Revision(ctx context.Context, cluster *unstructured.Unstructured) (int64, error) {
+	_, revision, err := m.currentMember(ctx, cluster)
+	return revision, err
+}
+
+// currentMember returns the first member that serves a linearizable read, and the revision of that read.
+func (m Manager) currentMember(ctx context.Context, cluster *unstructured.Unstructured) (etcd.Target, int64, error) {
 	connector := &members.Connector{Reader: m.Reader, TLS: members.FromSecrets(m.Reader)}
 	hosts, err := connector.MemberHosts(ctx, cluster)
 	if err != nil {
-		return 0, err
+		return etcd.Target{}, 0, err
 	}
 	var revision int64
 	read := func(ctx context.Context, member etcd.Reader) (err error) {
@@ -107,13 +113,13 @@ func (m Manager) Revision(ctx context.Context, cluster *unstructured.Unstructure
 	for _, host := range hosts {
 		target, err := connector.AdminTarget(ctx, cluster, host)
 		if err != nil {
-			return 0, err
+			return etcd.Target{}, 0, err
 		}
 		if lastErr = members.Call(ctx, m.Etcd.Dial, target, read); lastErr == nil {
-			break
+			return target, revision, nil
 		}
 	}
-	return revision, lastErr
+	return etcd.Target{}, 0, lastErr
 }
 
 // isHexOf reports whether a text is an ID in hexadecimal.
@@ -143,7 +149,7 @@ func (m Manager) statusOfReadyMember(
 	group.Wait()
 
 	for i, answer := range answers {
-		if answer.certificateErr != nil {
+		if answer.certificateErr != nil && !m.OwnTransfer {
 			return etcd.Status{}, awaitCertificate(
 				"the operator's snapshot Job would reject member %s, which still serves its previous certificate: "+
 					"%w; the new one takes a minute or two to reach it",

@@ -33,6 +33,8 @@ type Manager struct {
 	StoreCA *storeca.Trust
 	// RepairCertificates adds the host name of the operator's snapshot Jobs to a server certificate that lacks it.
 	RepairCertificates bool
+	// OwnTransfer means that the controller streams the snapshot, so the certificate need not suit the operator's Job.
+	OwnTransfer bool
 }
 
 // Submit creates the EtcdSnapshot. If the snapshot already exists, Submit succeeds only if this job controls it.

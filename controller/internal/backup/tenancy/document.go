@@ -9,8 +9,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
-// Document is the recovery document of a copy in a mirror. The primary store gets no Namespaces, because tenants can
-// write there.
+// Document is the recovery document in a mirror or a private store. Any other store gets no Namespaces, because
+// tenants can write there.
 type Document struct {
 	sealing.Secrets
 	// Namespaces are the etcd's namespace, those labelled as using the etcd, and their ancestors. A stored document

@@ -5,9 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
@@ -90,6 +93,20 @@ func (o *Objects) LogDirectory(
 		return nil, err
 	}
 	return changelog.Beside(bucket, source.Key), nil
+}
+
+// StoreSigningKeys stores the public signing keys at the root of a private store's bucket, as a mirror has them. No
+// tenant can write there, so a recovery can trust them.
+func (o *Objects) StoreSigningKeys(ctx context.Context, source location.Source, keys changelog.Keys, now time.Time) error {
+	if !source.Private {
+		return nil
+	}
+	const anyNamespace = ""
+	bucket, err := o.openStore(ctx, anyNamespace, source)
+	if err != nil {
+		return err
+	}
+	return mirror.Bucket{Store: bucket.Store}.WriteKeys(ctx, keys, store.Lock{}, now)
 }
 
 // LogArchive opens the change logs beside a snapshot in the primary store, for reading.

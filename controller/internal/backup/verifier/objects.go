@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 
+	"filippo.io/age"
+
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
@@ -41,10 +43,19 @@ func (o *Objects) CheckReadable(
 		return err
 	}
 
-	body, err := bucket.Get(ctx, expected.Key, store.Range{Offset: max(size-1, 0)})
+	// The last plain byte of an encrypted snapshot would take a whole download, so this reads the last stored one.
+	stored := bucket.Store
+	if source.Encrypted() {
+		info, err := stored.Head(ctx, expected.Key)
+		if err != nil {
+			return err
+		}
+		size = info.Size
+	}
+	body, err := stored.Get(ctx, expected.Key, store.Range{Offset: max(size-1, 0)})
 	if errors.Is(err, store.ErrRefused) {
 		// The store may not support ranges. The first byte needs none.
-		body, err = bucket.Get(ctx, expected.Key, store.Range{})
+		body, err = stored.Get(ctx, expected.Key, store.Range{})
 	}
 	if err != nil {
 		return err
@@ -84,7 +95,7 @@ func (o *Objects) PutIfAbsent(
 		return err
 	}
 	key := source.Key + suffix
-	exists, err := objectExists(ctx, bucket, key)
+	exists, err := objectExists(ctx, bucket.Store, key)
 	if err != nil {
 		return err
 	}
@@ -100,7 +111,7 @@ func (o *Objects) Exists(ctx context.Context, namespace string, source location.
 	if err != nil {
 		return false, err
 	}
-	return objectExists(ctx, bucket, source.Key+suffix)
+	return objectExists(ctx, bucket.Store, source.Key+suffix)
 }
 
 func objectExists(ctx context.Context, bucket *s3.Store, key string) (bool, error) {
@@ -117,11 +128,10 @@ func objectExists(ctx context.Context, bucket *s3.Store, key string) (bool, erro
 // CheckWritable checks that the object store would accept an object at the source's key. That key must be unused.
 // Only a restore may call it for a namespace without an etcd, because that namespace then gets the credentials.
 func (o *Objects) CheckWritable(ctx context.Context, namespace string, source location.Source) error {
-	object, err := o.primaryObjectForRestore(ctx, namespace, source)
-	if err != nil {
+	if err := o.Credentials.RefreshForRestore(ctx, namespace, source.Folder()); err != nil {
 		return err
 	}
-	bucket, err := object.Bucket.Open()
+	bucket, err := o.openStore(ctx, namespace, source)
 	if err != nil {
 		return err
 	}
@@ -138,6 +148,15 @@ func (o *Objects) CheckOperatorCanWrite(ctx context.Context, namespace string, s
 	return bucket.TakesFromOperator(ctx, source.Key)
 }
 
+// CheckRemovable returns an error if Remove would refuse an object of a private store because of its identity.
+func (o *Objects) CheckRemovable(ctx context.Context, namespace string, source location.Source) error {
+	bucket, err := o.openStore(ctx, namespace, source)
+	if err != nil {
+		return err
+	}
+	return bucket.CheckRemovable(ctx, source.Key)
+}
+
 // Remove permanently deletes a Backup's object, all its versions and its accompanying files. Missing objects are not an
 // error. If only hidden versions remain, everything else is deleted and the error is a store.HiddenError.
 func (o *Objects) Remove(ctx context.Context, namespace string, source location.Source) error {
@@ -148,4 +167,10 @@ func (o *Objects) Remove(ctx context.Context, namespace string, source location.
 	// The files beside a snapshot are its sealed keys and its manifest.
 	keys := append([]string{source.Key}, backupstrategy.Beside(source.Key)...)
 	return store.PurgeAll(ctx, bucket, keys...)
+}
+
+// Recipient returns the public key for which the objects of a private store are encrypted.
+func (o *Objects) Recipient(ctx context.Context, namespace string, source location.Source) (age.Recipient, error) {
+	bucket, err := o.openStore(ctx, namespace, source)
+	return bucket.Keys.Recipient, err
 }

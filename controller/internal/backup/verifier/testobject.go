@@ -17,6 +17,10 @@ func (v *Verifier) ProbeWorker(ctx context.Context, namespace string, source loc
 	if err != nil {
 		return err
 	}
+	if object.Relayed {
+		// The worker does not connect to a private store.
+		return v.Workers.Probe(ctx, RestoreNeeds(namespace, source.SizeBytes))
+	}
 	task := worker.CheckStore{Bucket: object.Bucket, Key: source.Key}
 	return v.Workers.Probe(ctx, RestoreNeeds(namespace, source.SizeBytes), task)
 }

@@ -13,6 +13,7 @@
 //   - login.go checks that the operator can log in to the restored cluster.
 //   - stage.go uploads the staged snapshot from which a restored cluster starts.
 //   - upload.go stores a snapshot that a member streams.
+//   - transfer.go stores the snapshot of a running etcd in a private store.
 //   - controlplane.go stores a snapshot of one control plane.
 //   - objects.go checks, writes and deletes objects without downloading them.
 //   - testobject.go tries out the store and the workers with a temporary object.
@@ -31,6 +32,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/private"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -50,6 +52,8 @@ type Objects struct {
 	Credentials *credentials.Copier
 	// CABundle has the primary store's private CAs in PEM.
 	CABundle []byte
+	// Namespace is the controller's namespace. It has the Secrets of private stores, and the keys that verify change logs.
+	Namespace string
 }
 
 // Verifier has workers read and write snapshots.
@@ -58,27 +62,33 @@ type Verifier struct {
 	Workers *worker.Queue
 	// Mirrors opens the mirrors that a restore falls back on.
 	Mirrors mirroring.Opener
-	// Namespace is the controller's namespace, which has the keys that verify change logs.
-	Namespace string
 }
 
 // openStoreWithFreshCredentials is openStore, but first updates the namespace's copy of the credentials.
 func (o *Objects) openStoreWithFreshCredentials(
 	ctx context.Context, namespace string, source location.Source,
-) (*s3.Store, error) {
+) (private.Store, error) {
 	if err := o.Credentials.Refresh(ctx, namespace, source.Folder()); err != nil {
-		return nil, err
+		return private.Store{}, err
 	}
 	return o.openStore(ctx, namespace, source)
 }
 
 // openStore returns a client for the bucket of the primary object.
-func (o *Objects) openStore(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {
-	object, err := o.primaryObject(ctx, namespace, source)
-	if err != nil {
-		return nil, err
+func (o *Objects) openStore(ctx context.Context, namespace string, source location.Source) (private.Store, error) {
+	var config s3.Config
+	var keys private.Keys
+	var err error
+	if source.Private {
+		config, keys, err = credentials.ReadPrivate(ctx, o.Reader, o.Namespace, source.Folder())
+	} else {
+		config, err = o.namespaceConfig(ctx, namespace, source)
 	}
-	return object.Bucket.Open()
+	if err != nil {
+		return private.Store{}, err
+	}
+	bucket, err := worker.Bucket{Config: config, CABundle: o.CABundle}.Open()
+	return private.Store{Store: bucket, Keys: keys}, err
 }
 
 // primaryObjectForRestore is primaryObject, but first updates the namespace's copy of the credentials. Only a restore
@@ -92,8 +102,25 @@ func (o *Objects) primaryObjectForRestore(
 	return o.primaryObject(ctx, namespace, source)
 }
 
-// primaryObject describes the primary object for a worker, with the credentials from the namespace's Secret.
+// primaryObject describes the primary object for a worker. It has credentials only if the store is not private.
 func (o *Objects) primaryObject(ctx context.Context, namespace string, source location.Source) (worker.Object, error) {
+	object := worker.Object{
+		Key:        source.Key,
+		SizeBytes:  source.SizeBytes,
+		Checksum:   source.Checksum,
+		OnlyPrefix: source.OnlyPrefix,
+	}
+	if source.Private {
+		bucket, err := o.openStore(ctx, namespace, source)
+		return object.In(bucket), err
+	}
+	config, err := o.namespaceConfig(ctx, namespace, source)
+	object.Bucket = worker.Bucket{Config: config, CABundle: o.CABundle}
+	return object, err
+}
+
+// namespaceConfig returns the configuration of a store whose credentials are in the tenant's namespace.
+func (o *Objects) namespaceConfig(ctx context.Context, namespace string, source location.Source) (s3.Config, error) {
 	advice := "create it again: it is needed to read and delete backups, and by the first member of a restored cluster"
 	if source.CredentialsSecretName == credentials.DedicatedSecretName {
 		advice = "the controller creates it if the chart value controller.dedicatedCredentialsSource is set, " +
@@ -101,24 +128,16 @@ func (o *Objects) primaryObject(ctx context.Context, namespace string, source lo
 	}
 	secret, err := o.readSecret(ctx, namespace, source.CredentialsSecretName, advice)
 	if err != nil {
-		return worker.Object{}, err
+		return s3.Config{}, err
 	}
 	if key, problem := backupstrategy.CredentialsProblem(secret.Data); problem != "" {
-		return worker.Object{}, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid,
+		return s3.Config{}, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid,
 			"Secret %q with the S3 credentials: key %s %s", secret.Name, key, problem)
 	}
 
 	config := location.StoreConfig(source.Folder(), secret.Data, credentials.Describe(secret))
-	if err := storeca.AddNamespaceTrust(ctx, o.Reader, namespace, source.TLS, &config); err != nil {
-		return worker.Object{}, err
-	}
-	return worker.Object{
-		Bucket:     worker.Bucket{Config: config, CABundle: o.CABundle},
-		Key:        source.Key,
-		SizeBytes:  source.SizeBytes,
-		Checksum:   source.Checksum,
-		OnlyPrefix: source.OnlyPrefix,
-	}, nil
+	err = storeca.AddNamespaceTrust(ctx, o.Reader, namespace, source.TLS, &config)
+	return config, err
 }
 
 // sizeOf returns the size of a snapshot, and asks the store if the Backup records no size. If that request fails,

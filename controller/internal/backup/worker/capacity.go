@@ -116,6 +116,8 @@ func (q *Queue) preemptLocalTasks(ctx context.Context) {
 	defer resumeSmall()
 	_, resumeLarge := q.large.pauseBackground()
 	defer resumeLarge()
+	_, resumeTransfers := q.transfers.pauseBackground()
+	defer resumeTransfers()
 
 	select {
 	case <-time.After(reclaimTime):

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/private"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
@@ -26,6 +27,7 @@ var sentinels = []error{
 	changelog.ErrDamaged,
 	changelog.ErrNoLog,
 	changelog.ErrUntrusted,
+	private.ErrWrongIdentity,
 }
 
 // remoteError is the error of a task, in a form that a worker can send to the controller.
@@ -46,6 +48,14 @@ func newRemoteError(err error) *remoteError {
 		}
 	}
 	return remote
+}
+
+// asFault returns the error with its class and reason. It returns nil for nil.
+func (e *remoteError) asFault() error {
+	if e == nil {
+		return nil
+	}
+	return &fault.Error{Class: e.Class, Reason: e.Reason, Err: e}
 }
 
 // Error implements error.

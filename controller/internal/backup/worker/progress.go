@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"io"
 	"time"
 
@@ -98,3 +99,20 @@ type meteredStore struct {
 func (m meteredStore) Get(ctx context.Context, key string, r store.Range) (io.ReadCloser, error) {
 	return m.meter.get(ctx, m.Store, key, r)
 }
+
+// meteredLog is meteredStore for a private store, which a worker can only read.
+type meteredLog struct {
+	bucketReader
+	meter *meter
+}
+
+// Get implements store.Reader.
+func (m meteredLog) Get(ctx context.Context, key string, r store.Range) (io.ReadCloser, error) {
+	return m.meter.get(ctx, m.bucketReader, key, r)
+}
+
+// Put implements store.Store.
+func (meteredLog) Put(context.Context, string, store.Content) error { return errors.ErrUnsupported }
+
+// Delete implements store.Store.
+func (meteredLog) Delete(context.Context, string) error { return errors.ErrUnsupported }

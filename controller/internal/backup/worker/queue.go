@@ -14,6 +14,7 @@
 //   - fallback.go moves a task to the controller if its Job does not start.
 //   - probe.go checks that a worker would start, and checkstore.go that it reaches the object store.
 //   - reads.go limits what restores read in the controller itself.
+//   - transfer.go limits the snapshots that the controller streams to a private store, and relay.go lets workers read one.
 //   - worker.go is the controller's side of the protocol, and serve.go is the worker's. errors.go carries the error
 //     of a task from the worker to the controller.
 //   - launcher.go is the interface to workers outside the controller, and local.go runs a worker inside it.
@@ -72,6 +73,8 @@ type Queue struct {
 	// reading and longReading have the slots for what the controller reads itself. The holder of such a slot never
 	// waits for scratch space, so a caller that already holds scratch space can wait for a slot without a deadlock.
 	reading, longReading pool
+	// transfers has the slots for the snapshots that the controller streams from etcd to a private store.
+	transfers pool
 	// preemptedInVain has the namespaces whose restores have recently preempted the background Jobs, and have not got
 	// a worker since.
 	preemptedInVain *cache.Expiring
@@ -94,6 +97,7 @@ func NewQueue(o Options) *Queue {
 		jobs:            pool{name: "jobs", capacity: o.MaxJobs},
 		reading:         pool{name: "reading", capacity: smallSlots},
 		longReading:     pool{name: "long-reading", capacity: smallSlots / 2},
+		transfers:       pool{name: "transfers", capacity: smallSlots},
 		preemptedInVain: cache.NewExpiring(),
 		excerptMemory:   semaphore.NewWeighted(maxAllExcerptsBytes),
 		idle:            map[idleKey]*idleEntry{},

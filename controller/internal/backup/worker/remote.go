@@ -12,7 +12,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/private"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 )
 
@@ -56,6 +58,34 @@ type Object struct {
 	Checksum  string
 	// OnlyPrefix is what the snapshot must record. If it is empty, the snapshot must be of a whole etcd.
 	OnlyPrefix string
+	// Relayed means that the object is in a private store. Bucket is then empty, and a worker asks the controller.
+	Relayed bool
+
+	// private reads a relayed object. It is unexported, so that it is never sent to a worker.
+	private bucketReader
+}
+
+// bucketReader is what reads a snapshot and its change log.
+type bucketReader interface {
+	store.Reader
+	store.Lister
+	store.AfterLister
+}
+
+// In returns the object as one in a private store, whose key and identities stay with the controller.
+func (o Object) In(bucket private.Store) Object {
+	o.Bucket = Bucket{}
+	o.Relayed = true
+	o.private = private.Decrypted{Store: bucket}
+	return o
+}
+
+// snapshotReader returns what reads the snapshot, which must be in the primary store.
+func (o Object) snapshotReader() (store.Reader, error) {
+	if o.Relayed {
+		return private.Decompressed{Reader: o.private}, nil
+	}
+	return o.Bucket.Open()
 }
 
 // expectedSums returns the size and checksum that a download is checked against.
@@ -90,6 +120,9 @@ func (c *Copy) parseIdentities() ([]age.Identity, error) {
 
 // ChangeLog opens the change logs that are stored beside the object.
 func (o Object) ChangeLog() (changelog.Archive, error) {
+	if o.Relayed {
+		return changelog.Beside(meteredLog{bucketReader: o.private, meter: newMeter(unknownTotal)}, o.Key), nil
+	}
 	client, err := o.Bucket.Open()
 	if err != nil {
 		return nil, err

@@ -36,12 +36,15 @@ type response struct {
 	Err    *remoteError
 	// Progress is set if the task still runs, and another response follows.
 	Progress string
+	// Call is set if the task still runs, and waits for a relayReply.
+	Call *relayCall
 }
 
 // session is the state of a worker between its tasks.
 type session struct {
 	Environment
 	space *scratch.Workspace
+	relay *relayClient
 
 	// Download sets snapshot and snapshotName. The name is used in messages.
 	snapshot     artifact.File
@@ -99,6 +102,7 @@ func (s *session) serve(ctx context.Context, conn io.ReadWriter) error {
 			end(err)
 		}
 	}
+	s.relay = &relayClient{send: respond, replies: tasks, ended: ctx.Done()}
 	ctx = OnProgress(ctx, func(progress string) { respond(response{Progress: progress}) })
 	for {
 		select {

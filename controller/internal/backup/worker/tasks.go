@@ -17,7 +17,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
@@ -36,6 +35,7 @@ func init() {
 		CheckStore{},
 		addLiveKeys{},
 		readKeys{},
+		relayReply{},
 	}
 	for _, task := range tasks {
 		gob.Register(task)
@@ -78,14 +78,16 @@ func (t Download) run(ctx context.Context, s *session, _ *Result) error {
 	if err := s.space.Need(t.Reserve); err != nil {
 		return err
 	}
-	bucket, err := t.Object.Bucket.Open()
+	from, err := s.relay.connect(t.Object).snapshotReader()
 	if err != nil {
 		return err
 	}
-
-	var from store.Reader = bucket
 	s.snapshotName = t.Object.Key
 	if mirrorCopy := t.Object.Copy; mirrorCopy != nil {
+		bucket, err := t.Object.Bucket.Open()
+		if err != nil {
+			return err
+		}
 		identities, err := mirrorCopy.parseIdentities()
 		if err != nil {
 			return err
@@ -133,6 +135,7 @@ type ApplyLog struct {
 }
 
 func (t ApplyLog) run(ctx context.Context, s *session, _ *Result) error {
+	t.Log.Beside = s.relay.connect(t.Log.Beside)
 	atTarget, _, err := overlay.Apply(ctx, t.Prefix, s.snapshot, t.Log.Revisions(ctx), s.space)
 	if err != nil {
 		return err
@@ -319,6 +322,10 @@ type Audit struct {
 }
 
 func (t Audit) run(ctx context.Context, s *session, result *Result) error {
+	t.Previous = s.relay.connect(t.Previous)
+	t.Next = s.relay.connect(t.Next)
+	t.Log.Beside = s.relay.connect(t.Log.Beside)
+
 	previous, err := os.Create(s.space.Path("previous.db"))
 	if err != nil {
 		return scratch.Failed(err)
@@ -347,7 +354,7 @@ func (t Audit) run(ctx context.Context, s *session, result *Result) error {
 
 // downloadTo downloads and checks an object of the primary store. The file must be empty.
 func (o Object) downloadTo(ctx context.Context, file *os.File) error {
-	bucket, err := o.Bucket.Open()
+	bucket, err := o.snapshotReader()
 	if err != nil {
 		return err
 	}

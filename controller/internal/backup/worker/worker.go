@@ -6,8 +6,6 @@ import (
 	"encoding/gob"
 	"fmt"
 	"io"
-
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
 // maxResponseBytes bounds what a worker can make the controller hold in memory.
@@ -67,8 +65,7 @@ func (w *Worker) Do(ctx context.Context, task Task) (Result, error) {
 		return Result{}, err
 	}
 	if answer.Err != nil {
-		taskErr := &fault.Error{Class: answer.Err.Class, Reason: answer.Err.Reason, Err: answer.Err}
-		return Result{}, w.explainFailure(taskErr)
+		return Result{}, w.explainFailure(answer.Err.asFault())
 	}
 	return answer.Result, nil
 }
@@ -82,7 +79,7 @@ func (w *Worker) exchange(ctx context.Context, task Task) (response, error) {
 	w.responseLimit.N = maxResponseBytes
 	err := w.requests.Encode(&task)
 	if err == nil {
-		answer, err = w.awaitResponse(ctx)
+		answer, err = w.awaitResponse(ctx, task)
 	}
 
 	if cancelled := !stopWatching(); cancelled {
@@ -98,12 +95,22 @@ func (w *Worker) exchange(ctx context.Context, task Task) (response, error) {
 	return answer, nil
 }
 
-// awaitResponse passes on the progress of the running task, and returns its last response.
-func (w *Worker) awaitResponse(ctx context.Context) (response, error) {
+// awaitResponse passes on the progress of the running task, serves its calls, and returns its last response.
+func (w *Worker) awaitResponse(ctx context.Context, task Task) (response, error) {
+	relay := newRelay(task)
+	defer relay.close()
 	for {
 		var answer response
 		if err := w.responses.Decode(&answer); err != nil {
 			return response{}, err
+		}
+		if answer.Call != nil {
+			var reply Task = relay.serve(ctx, *answer.Call)
+			if err := w.requests.Encode(&reply); err != nil {
+				return response{}, err
+			}
+			w.responseLimit.N = maxResponseBytes
+			continue
 		}
 		if answer.Progress == "" {
 			return answer, nil

@@ -42,6 +42,9 @@ func (rc *reconcileContext) deleteAll(ctx context.Context) error {
 	if err := rc.checkStillMarked(ctx); err != nil {
 		return err
 	}
+	if err := rc.checkIdentity(ctx); err != nil {
+		return err
+	}
 	if err := rc.recordBegin(ctx); err != nil {
 		return err
 	}
@@ -54,6 +57,16 @@ func (rc *reconcileContext) deleteAll(ctx context.Context) error {
 		return cmp.Or(rc.recordStop(ctx), err)
 	}
 	return rc.deleteBackup(ctx)
+}
+
+// checkIdentity keeps a Backup intact and usable while the private store's Secret cannot decrypt it.
+func (rc *reconcileContext) checkIdentity(ctx context.Context) error {
+	if !rc.source.Private {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	return rc.Objects.CheckRemovable(ctx, rc.backup.Namespace, rc.source)
 }
 
 // whileMarked runs a step if the Backup is still marked. A step can retry for minutes, so it is cancelled when the

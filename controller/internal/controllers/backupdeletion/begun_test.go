@@ -91,6 +91,8 @@ type removeFunc func(context.Context) error
 
 func (f removeFunc) Remove(ctx context.Context, _ string, _ location.Source) error { return f(ctx) }
 
+func (removeFunc) CheckRemovable(context.Context, string, location.Source) error { return nil }
+
 func TestAPinEndsTheRetriesOfADeletion(t *testing.T) {
 	s := newFixture(t)
 	b := s.stored("old")

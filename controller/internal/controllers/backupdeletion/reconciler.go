@@ -43,6 +43,8 @@ type Sources interface {
 // listed, but some of its noncurrent versions could not be deleted.
 type Objects interface {
 	Remove(ctx context.Context, namespace string, source location.Source) error
+	// CheckRemovable returns an error if no identity of a private store decrypts the object.
+	CheckRemovable(ctx context.Context, namespace string, source location.Source) error
 }
 
 // Reconciler deletes marked Backups.

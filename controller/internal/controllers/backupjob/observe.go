@@ -42,6 +42,8 @@ type observation struct {
 	members    []etcdv1alpha2.EtcdMember
 	lock       *lock.Lock
 	snapshot   *etcdv1alpha2.EtcdSnapshot
+	// transferred describes the Backup that a transfer has created.
+	transferred backupstrategy.BackupRequest
 	// secrets reads from the API server, but reuses the Secrets that another job has just read.
 	secrets *credentials.CachedReader
 }
@@ -99,6 +101,10 @@ func (r *Reconciler) observePendingJob(ctx context.Context, job *backupsv1alpha1
 // observeStartedJob reads a job's snapshot and Backup. If the snapshot has yet to be created, it also reads what the
 // job needs for that.
 func (r *Reconciler) observeStartedJob(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
+	r.observeTransfer(job, o)
+	if o.state.hasTransfer() {
+		return nil
+	}
 	if err := r.observeSnapshot(ctx, job, o); err != nil {
 		return err
 	}

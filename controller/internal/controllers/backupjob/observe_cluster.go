@@ -49,14 +49,17 @@ func (r *Reconciler) observeApplication(ctx context.Context, job *backupsv1alpha
 		application = backupstrategy.Application(job.Spec.ApplicationRef, job.Namespace, nil)
 	}
 
-	o.destination, err = backupstrategy.Render(o.strategy.Spec.Template, application, o.entry.Parameters)
+	folder, err := backupstrategy.RenderIn(o.strategy, application, o.entry.Parameters, "")
 	if err != nil {
 		o.state.Destination = &observed.Problem{
 			Reason:  fault.ReasonOf(err, backupsv1alpha1.ReasonTemplateInvalid),
 			Message: err.Error(),
 		}
+		return nil
 	}
-	return nil
+	o.state.Transfer.Private = folder.Private
+	o.destination, err = location.Resolver{Reader: r.Uncached}.FolderForWriting(ctx, job.Namespace, folder)
+	return err
 }
 
 // getApplication returns the application object for the strategy's template, or nil if there is none. If the cluster

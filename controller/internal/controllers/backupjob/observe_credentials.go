@@ -10,6 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 )
 
 // observeCredentials checks the Secret with the S3 credentials. If the platform provides that Secret, it first copies
@@ -19,6 +20,9 @@ func (r *Reconciler) observeCredentials(ctx context.Context, job *backupsv1alpha
 	facts.Name = o.destination.CredentialsSecretName
 	facts.Purpose = "the S3 credentials"
 	facts.State = CredentialsMissing
+	if o.destination.Private {
+		return r.observePrivateCredentials(ctx, o)
+	}
 
 	secret := &corev1.Secret{Namespace: job.Namespace, Name: facts.Name}
 	if err := o.secrets.Get(ctx, client.ObjectKeyFromObject(secret), secret); client.IgnoreNotFound(err) != nil {
@@ -43,6 +47,22 @@ func (r *Reconciler) observeCredentials(ctx context.Context, job *backupsv1alpha
 		return nil
 	}
 	facts.State = CredentialsUsable
+	return nil
+}
+
+// observePrivateCredentials checks the Secret of a private store, which is in the controller's namespace.
+func (r *Reconciler) observePrivateCredentials(ctx context.Context, o *observation) error {
+	facts := &o.state.Credentials
+	_, _, err := credentials.ReadPrivate(ctx, o.secrets, r.Namespace, o.destination)
+	switch {
+	case err == nil:
+		facts.State = CredentialsUsable
+	case fault.ClassOf(err) == fault.Terminal:
+		facts.State = CredentialsInvalid
+		facts.Message = err.Error()
+	default:
+		return err
+	}
 	return nil
 }
 

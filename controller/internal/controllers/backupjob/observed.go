@@ -22,6 +22,7 @@ type Observed struct {
 	Credentials CredentialsFacts
 	Queue       QueueFacts
 	Snapshot    SnapshotFacts
+	Transfer    TransferFacts
 	Backup      BackupFacts
 }
 
@@ -182,6 +183,25 @@ type SnapshotFacts struct {
 	Invalid string
 	// URI is where a complete snapshot was uploaded.
 	URI string
+}
+
+// TransferState is the state of the controller's own transfer of a snapshot.
+type TransferState string
+
+// These are the states of a transfer. The zero value means that this process has none for the job.
+const (
+	TransferRunning TransferState = "Running"
+	TransferFailed  TransferState = "Failed"
+	// TransferStored means that the transfer has created the Backup.
+	TransferStored TransferState = "Stored"
+)
+
+// TransferFacts describe what takes the place of the EtcdSnapshot for a private store.
+type TransferFacts struct {
+	// Private is true if the job's destination is in a private store. It is read only before the transfer.
+	Private bool
+	State   TransferState
+	Failure observed.Problem
 }
 
 // BackupFacts describe the Backup that has the job's name.

@@ -1,4 +1,5 @@
 // Package backupjob runs the BackupJobs of the Etcd strategy. Each job creates one EtcdSnapshot and one Backup.
+// For a private store, the controller transfers the snapshot itself instead.
 //
 // To create its snapshot, a job needs two things. The lock of its application keeps backups, restores and other
 // operations of one etcd from overlapping. A slot is the right to run one snapshot. All namespaces share a limited
@@ -54,6 +55,9 @@ type Reconciler struct {
 	RepairCertificates bool
 	// Store is probed to diagnose a failing snapshot.
 	Store snapshots.Store
+	// Transferrer stores the snapshots for private stores, whose Secrets are in Namespace, the controller's own.
+	Transferrer Transferrer
+	Namespace   string
 	// Cancelled records the snapshots of failed jobs, for the OrphanCleaner.
 	Cancelled CancelledRecords
 	// Locks holds the applications' locks. It may read Leases from a cache.
@@ -72,6 +76,7 @@ type Reconciler struct {
 	Inventory *inventory.Inventory
 
 	slots       slots
+	transfers   *statemachine.Background[*observation]
 	lastBackups lastbackup.Tracker
 	revisions   *inventory.View[newestRevisions]
 	secretCache credentials.SecretCache
@@ -99,6 +104,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 
 // init builds the state machine.
 func (r *Reconciler) init() {
+	// The wait for other transfers counts towards the job's deadline.
+	ignoreWaiting := func(ctx context.Context, _ func(bool)) context.Context { return ctx }
+	r.transfers = statemachine.NewBackground[*observation](ignoreWaiting)
 	r.operation = statemachine.Operation[*backupsv1alpha1.BackupJob, Observed, *reconcileContext, Stage]{
 		Client: r.Client,
 		Now:    r.Now,

@@ -32,6 +32,9 @@ const (
 	StageSnapshot Stage = "Snapshot"
 	// StageInProgress is like StageSnapshot, but the wait is normal and emits no Warning.
 	StageInProgress Stage = "InProgress"
+	// StageTransfer is like StageResolved, but the wait emits no Warning. SnapshotStored stays unset, because it would
+	// say that an EtcdSnapshot was created.
+	StageTransfer Stage = "Transfer"
 	// StageStored sets SnapshotStored to True. If the decision has an action, that action writes the Backup.
 	StageStored Stage = "Stored"
 )
@@ -49,6 +52,7 @@ var decide statemachine.Decider[*reconcileContext, Stage]
 var Table = statemachine.Table[Observed, *reconcileContext, Stage]{
 	{Name: "lifecycle", Rules: lifecycleRules},
 	{Name: "snapshot", When: Observed.hasSnapshot, Rules: snapshotRules},
+	{Name: "transfer", When: Observed.hasTransfer, Rules: transferRules},
 	{Name: "resolve", Rules: resolveRules},
 	{Name: "create", Rules: createRules},
 }
@@ -111,7 +115,7 @@ func (s Observed) hasReadyBackup() bool {
 func (s Observed) missedDeadline() bool {
 	finishedAt := s.Snapshot.FinishedAt
 	completedInTime := s.snapshotComplete() && !finishedAt.IsZero() && finishedAt.Before(s.deadline())
-	return s.hasReached(s.deadline()) && !completedInTime
+	return s.hasReached(s.deadline()) && !completedInTime && s.Transfer.State != TransferStored
 }
 
 func ignore(Observed) Decision { return decide.Idle() }

@@ -38,6 +38,7 @@ var createRules = []rule{
 	statemachine.On("AwaitLock", func(s Observed) bool { return s.Queue.Ahead != "" }, awaitLockAfterStart),
 	statemachine.On("NoSlot", Observed.globalSlotsFull, awaitGlobalSlot),
 	statemachine.On("StoreBusy", Observed.storeSlotsFull, awaitStoreSlot),
+	statemachine.On("StartTransfer", Observed.canTransfer, requestTransfer),
 	statemachine.On("CreateSnapshot", credentialsAre(CredentialsUsable), requestSnapshot),
 }
 
@@ -183,7 +184,7 @@ func corruptMessage(member string) string {
 }
 
 // createSnapshot asks the members for the Backup's facts and for alarms. Unless an alarm is on, it then reserves a
-// slot, acquires the lock and creates the snapshot.
+// slot, acquires the lock, and creates the EtcdSnapshot or starts the transfer.
 func (rc *reconcileContext) createSnapshot(ctx context.Context) error {
 	o := &rc.observation
 
@@ -220,7 +221,9 @@ func (rc *reconcileContext) createSnapshot(ctx context.Context) error {
 		return err
 	}
 
-	if err := rc.submitSnapshot(ctx, facts); err != nil {
+	if rc.destination.Private {
+		rc.startTransfer(ctx, facts)
+	} else if err := rc.submitSnapshot(ctx, facts); err != nil {
 		return rc.handleSubmitError(ctx, key, err)
 	}
 	// The Secrets have proved usable, so other jobs may reuse them without reading them again.
@@ -288,5 +291,6 @@ func (r *Reconciler) snapshotManager(o *observation) snapshots.Manager {
 		Kamaji:             r.Kamaji,
 		StoreCA:            r.StoreCA,
 		RepairCertificates: r.RepairCertificates,
+		OwnTransfer:        o.destination.Private,
 	}
 }

@@ -37,11 +37,11 @@ func (s Observed) strategyMayAppear() bool {
 	return s.Resolution.State == StrategyMissing && s.bootstrapping()
 }
 
+const backupExistsMessage = "Backup %q already exists for another snapshot, and is never overwritten: " +
+	"create a BackupJob with an unused name"
+
 func backupExists(s Observed) Decision {
-	return s.keepingObject(decide.Fail(backupsv1alpha1.ReasonBackupExists,
-		"Backup %q already exists for another snapshot, and is never overwritten: "+
-			"create a BackupJob with an unused name",
-		s.Backup.Name))
+	return s.keepingObject(decide.Fail(backupsv1alpha1.ReasonBackupExists, backupExistsMessage, s.Backup.Name))
 }
 
 func awaitClass(s Observed) Decision {

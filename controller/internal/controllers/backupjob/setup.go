@@ -2,7 +2,9 @@ package backupjob
 
 import (
 	"context"
+	"errors"
 
+	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -11,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -31,6 +34,7 @@ import (
 // It checks only once whether HelmReleases and Cozystack's application API are served. That is enough, because the
 // process restarts if either is installed later.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
+	r.once.Do(r.init)
 	r.flux = !apis.Missing(mgr.GetRESTMapper(), fluxv2.GroupVersion.WithKind("HelmRelease"))
 	r.apps = !apis.Missing(mgr.GetRESTMapper(), location.ApplicationKind)
 
@@ -44,6 +48,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error 
 		For(&backupsv1alpha1.BackupJob{}, builder.WithPredicates(isEtcdJob())).
 		Owns(&etcdv1alpha2.EtcdSnapshot{}).
 		Watches(&backupsv1alpha1.BackupJob{}, waitingForSameEtcd, builder.WithPredicates(leftQueue)).
+		Watches(&backupsv1alpha1.BackupJob{}, r.transferStopper()).
+		WatchesRawSource(source.Channel(r.transfers.Events, handler.EnqueueRequestsFromMapFunc(r.afterTransfer))).
 		Watches(&etcdv1alpha2.EtcdSnapshot{}, waitingForSlot, builder.WithPredicates(slotFreed())).
 		Watches(etcdv1alpha2.WholeCluster(), waitingInNamespace).
 		Watches(&etcdv1alpha2.EtcdMember{}, waitingInNamespace).
@@ -61,10 +67,29 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error 
 	r.lastBackups.Common = r.Common
 	r.lastBackups.Inventory = r.Inventory
 	r.lastBackups.Flux = r.flux
-	if err := r.lastBackups.SetupWithManager(mgr); err != nil {
+	if err := errors.Join(r.lastBackups.SetupWithManager(mgr), mgr.Add(r.transfers)); err != nil {
 		return err
 	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r, guard)
+}
+
+// transferStopper cancels and forgets the transfer of a job that has ended or is deleted, and so has lost its lock.
+func (r *Reconciler) transferStopper() handler.EventHandler {
+	type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
+	return handler.Funcs{
+		UpdateFunc: func(_ context.Context, e event.UpdateEvent, _ queue) {
+			job, ok := e.ObjectNew.(*backupsv1alpha1.BackupJob)
+			if ok && (job.Status.Phase.Terminal() || !job.DeletionTimestamp.IsZero()) {
+				go r.transfers.Stop(job.UID)
+			}
+		},
+		DeleteFunc: func(_ context.Context, e event.DeleteEvent, _ queue) { go r.transfers.Stop(e.Object.GetUID()) },
+	}
+}
+
+// afterTransfer returns the job whose transfer has ended, and the jobs that may take its slot.
+func (r *Reconciler) afterTransfer(ctx context.Context, job client.Object) []reconcile.Request {
+	return append(r.nextForSlot(ctx, job), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(job)})
 }
 
 func isEtcdJob() predicate.Predicate {

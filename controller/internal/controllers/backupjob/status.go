@@ -159,7 +159,11 @@ func (r *Reconciler) afterStatusPatch(
 		if isSkipped(d) {
 			return
 		}
-		r.lastBackups.Succeeded(after, rc.snapshot)
+		if rc.state.Transfer.State == TransferStored {
+			r.lastBackups.SucceededWith(after, rc.transferred.TakenAt.Time, rc.transferred.Artifact.SizeBytes)
+		} else {
+			r.lastBackups.Succeeded(after, rc.snapshot)
+		}
 		metrics.BackupJobs.WithLabelValues(after.Namespace, metrics.Succeeded).Inc()
 		metrics.BackupSeconds.Observe(after.Status.CompletedAt.Sub(after.Status.StartedAt.Time).Seconds())
 		r.emitEvent(after, corev1.EventTypeNormal, d)
@@ -183,7 +187,7 @@ func isBlocked(d Decision) bool {
 		backupsv1alpha1.ReasonWaitingForSlot:
 		return false
 	}
-	return d.Detail != StageInProgress
+	return d.Detail != StageInProgress && d.Detail != StageTransfer
 }
 
 func (r *Reconciler) emitEvent(job *backupsv1alpha1.BackupJob, eventType string, d Decision) {

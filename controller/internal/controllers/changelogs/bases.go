@@ -136,6 +136,10 @@ func (r *Reconciler) storeBaseRecord(
 	if err != nil {
 		return "", err
 	}
+	// The keys come first, so that a recovery can verify every base that it finds.
+	if err := r.Store.StoreSigningKeys(storeCtx, snapshot, r.trustedKeys(), r.Now()); err != nil {
+		return "", fmt.Errorf("store the public signing keys: %w", err)
+	}
 	if err := changelog.PutBase(storeCtx, dir, signer, record); err != nil {
 		return "", err
 	}

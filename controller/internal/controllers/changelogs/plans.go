@@ -131,6 +131,10 @@ func (r *Reconciler) destinationOf(
 	}
 
 	version := class.ResourceVersion + "/" + strategy.ResourceVersion
+	if backupstrategy.IsPrivate(strategy) && e.cluster != nil {
+		// Another cluster may be in a later namespace of this name, which has another folder.
+		version += "/" + string(e.cluster.GetUID())
+	}
 	previous := e.memory.destinations[class.Name]
 	sameVersion := previous.version == version
 	if sameVersion && e.now.Sub(previous.renderedAt) < renderInterval {

@@ -40,6 +40,8 @@ const recheck = time.Minute
 type Store interface {
 	// LogDirectory opens the folder with the logs and base records that are stored beside a snapshot.
 	LogDirectory(ctx context.Context, namespace string, source location.Source) (changelog.Directory, error)
+	// StoreSigningKeys stores the public signing keys in the bucket of a snapshot, if that is a private store.
+	StoreSigningKeys(ctx context.Context, source location.Source, keys changelog.Keys, now time.Time) error
 	// CheckExists returns an error if an object is missing from the store of a snapshot.
 	CheckExists(ctx context.Context, namespace string, source location.Source, object snapshotinfo.StagedSnapshot) error
 	// Audit waits for a worker, and returns how the previous snapshot plus the log differs from the next snapshot. It

@@ -54,7 +54,12 @@ func (r *Reconciler) trusts(ctx context.Context, keyID string) (bool, error) {
 		return false, err
 	}
 
+	return r.trustedKeys()[keyID] != nil, nil
+}
+
+// trustedKeys returns the public keys as the last call of signer has read them. They must not be modified.
+func (r *Reconciler) trustedKeys() changelog.Keys {
 	r.signingKeys.Lock()
 	defer r.signingKeys.Unlock()
-	return r.signingKeys.trusted[keyID] != nil, nil
+	return r.signingKeys.trusted
 }

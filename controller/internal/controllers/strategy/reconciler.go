@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -27,7 +28,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// Reconciler maintains the conditions of Etcd strategies. Jobs do not read them, but render the templates themselves.
+// Reconciler maintains the conditions of Etcd strategies. Jobs do not rely on Ready, but render the templates themselves.
 type Reconciler struct {
 	deps.Common
 
@@ -63,6 +64,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		conditions.Done(backupsv1alpha1.ReasonValid, "%s", strings.Join(messages, "; "))
 	}
 	setKeysSealed(strategy, conditions)
+	setPrivate(strategy, conditions)
 
 	wrote, err := status.Patch(ctx, r.Client, strategy, after)
 	if apierrors.IsConflict(err) {
@@ -82,6 +84,10 @@ func setKeysSealed(strategy *strategyv1alpha1.Etcd, conditions status.Conditions
 	switch {
 	case err != nil:
 		conditions.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonRecipientsInvalid, "%s", err)
+	case backupstrategy.IsPrivate(strategy):
+		conditions.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSealed,
+			"the CA and service-account keys of control planes are stored with each new snapshot, "+
+				"encrypted for the identity of the private store")
 	case len(recipients) == 0:
 		conditions.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonNoRecipients,
 			"the CA and service-account keys of control planes are not backed up: "+
@@ -92,6 +98,17 @@ func setKeysSealed(strategy *strategyv1alpha1.Etcd, conditions status.Conditions
 			"the CA and service-account keys of control planes are encrypted and stored with each new snapshot "+
 				"(recipients: %d)", len(recipients))
 	}
+}
+
+// setPrivate records since when the strategy uses a private store. A namespace that is younger than that has never
+// had a key of its own, so the plain folder of its name belongs to an earlier tenant.
+func setPrivate(strategy *strategyv1alpha1.Etcd, conditions status.Conditions) {
+	if !backupstrategy.UsesPrivateStore(strategy) {
+		meta.RemoveStatusCondition(conditions.List, strategyv1alpha1.ConditionPrivate)
+		return
+	}
+	conditions.Set(strategyv1alpha1.ConditionPrivate, metav1.ConditionTrue, backupsv1alpha1.ReasonValid,
+		"the Secrets in the annotation %s are read from the controller's namespace", backupstrategy.AnnotationPrivateStore)
 }
 
 // SetupWithManager watches strategies and classes.

@@ -100,6 +100,7 @@ func locationsOf(object client.Object) []any {
 	case *strategyv1alpha1.Etcd:
 		parts = append(parts,
 			object.Spec.Template.Destination,
+			object.Annotations[backupstrategy.AnnotationPrivateStore],
 			object.Annotations[backupstrategy.AnnotationMovedEndpoints],
 			object.Annotations[backupstrategy.AnnotationFormerDestinations])
 	case *backupsv1alpha1.BackupClass:

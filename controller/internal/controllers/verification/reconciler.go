@@ -19,6 +19,7 @@ import (
 	"errors"
 	"sync"
 
+	"filippo.io/age"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -52,6 +53,8 @@ type Objects interface {
 	PutIfAbsent(ctx context.Context, namespace string, source location.Source, suffix string, text []byte) error
 	// Exists reports whether the store has an object whose key is the source's key plus the suffix.
 	Exists(ctx context.Context, namespace string, source location.Source, suffix string) (bool, error)
+	// Recipient returns the public key of a private store.
+	Recipient(ctx context.Context, namespace string, source location.Source) (age.Recipient, error)
 	// TryPermissions finds the kinds of requests that the store refuses beside the source's object.
 	TryPermissions(ctx context.Context, namespace string, source location.Source, readOnly bool) verifier.Refusals
 }

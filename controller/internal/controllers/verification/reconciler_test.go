@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -51,6 +52,10 @@ func (w *fixture) Source(context.Context, *backupsv1alpha1.Backup) (location.Sou
 
 func (w *fixture) CheckExists(context.Context, string, location.Source, snapshotinfo.StagedSnapshot) error {
 	return w.existsErr
+}
+
+func (w *fixture) Recipient(context.Context, string, location.Source) (age.Recipient, error) {
+	return nil, errors.ErrUnsupported
 }
 
 func (w *fixture) TryPermissions(context.Context, string, location.Source, bool) verifier.Refusals {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"filippo.io/age"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -13,6 +14,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -32,7 +34,7 @@ func (rc *reconcileContext) sealKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(recipients) == 0 {
+	if len(recipients) == 0 && !rc.source.Private {
 		message := fmt.Sprintf("no CA and service-account keys are stored: strategy %q has no annotation %s",
 			strategyName, sealing.AnnotationRecipients)
 		return rc.findSealedKeys(ctx, backupsv1alpha1.ReasonNoRecipients, message)
@@ -42,15 +44,8 @@ func (rc *reconcileContext) sealKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !built.Document.Empty() {
-		sealed, err := sealing.SealDocument(built.Document, recipients)
-		if err != nil {
-			return err
-		}
-		err = rc.Objects.PutIfAbsent(ctx, rc.backup.Namespace, rc.source, backupstrategy.SecretsSuffix, sealed)
-		if err != nil {
-			return err
-		}
+	if err := rc.storeDocument(ctx, built.Document, recipients); err != nil {
+		return err
 	}
 
 	message := "the CA and service-account keys of " + text.Count(built.WithKeys, "control plane") +
@@ -66,6 +61,33 @@ func (rc *reconcileContext) sealKeys(ctx context.Context) error {
 		rc.setKeysSealed(metav1.ConditionTrue, backupsv1alpha1.ReasonSealed, message)
 	}
 	return nil
+}
+
+// storeDocument encrypts and stores a recovery document. No tenant can write to a private store, so that gets the whole
+// document, as a mirror does. It is encrypted only for the store's identity: any other recipient could forge it.
+func (rc *reconcileContext) storeDocument(ctx context.Context, keys sealing.Secrets, recipients []age.Recipient) error {
+	keys.Kind = sealing.Kind
+	keys.APIVersion = sealing.APIVersion
+	var document any = keys
+	if rc.source.Private {
+		recipient, err := rc.Objects.Recipient(ctx, rc.backup.Namespace, rc.source)
+		if err != nil {
+			return err
+		}
+		recipients = []age.Recipient{recipient}
+		etcd := client.ObjectKey{Namespace: rc.backup.Namespace, Name: rc.backup.Spec.ApplicationRef.Name}
+		if document, err = tenancy.Extend(ctx, rc.Uncached, etcd, keys); err != nil {
+			return err
+		}
+	} else if keys.Empty() {
+		return nil
+	}
+
+	sealed, err := sealing.Seal(document, recipients)
+	if err != nil {
+		return err
+	}
+	return rc.Objects.PutIfAbsent(ctx, rc.backup.Namespace, rc.source, backupstrategy.SecretsSuffix, sealed)
 }
 
 // findSealedKeys sets the KeysSealed condition when there is nothing to seal now. The condition is True if keys were

@@ -80,6 +80,8 @@ type Store struct {
 	// Uploads, if set, is shared between captures. Its capacity limits how many of them upload at once. Each upload
 	// needs a connection and a copy of its buffer.
 	Uploads chan struct{}
+	// Expires, if set, is when the Store has to be opened again, because its identity may have been rotated.
+	Expires time.Time
 }
 
 // Merger merges the segments of logs. Its methods must not block.

@@ -50,7 +50,11 @@ func (c *Capture) recoverFromStoreFailure(ctx context.Context) {
 		return
 	}
 
-	// The credentials may have been renewed. If they cannot be read, the next flush uses the previous credentials.
+	c.reopenStore(ctx)
+}
+
+// reopenStore reads the store's Secret again. If that fails, the next flush uses the previous keys.
+func (c *Capture) reopenStore(ctx context.Context) {
 	store, err := c.Access.Store(ctx, *c.assignment)
 	if err != nil {
 		return
@@ -69,6 +73,11 @@ func (c *Capture) storeSegment(ctx context.Context) error {
 	if c.store.Directory == nil {
 		// Nothing is received before the store has been opened, so there is nothing to store.
 		return nil
+	}
+
+	expired := !c.store.Expires.IsZero() && time.Now().After(c.store.Expires)
+	if expired && !c.log.builder.Empty() {
+		c.reopenStore(ctx)
 	}
 
 	uploadSlots := c.store.Uploads
