@@ -55,6 +55,8 @@ type ManifestObject struct {
 	File      string `json:"file"`
 	SizeBytes int64  `json:"sizeBytes"`
 	Checksum  string `json:"checksum,omitempty"` // sha256:<hex> over all bytes
+	// NamespaceUID is the UID in the snapshot's folder, in a private store. It lets a mirror's copy find that folder.
+	NamespaceUID string `json:"namespaceUID,omitempty"`
 }
 
 // ManifestEtcd describes the cluster at the time the snapshot was requested.
@@ -107,7 +109,7 @@ func NewManifest(b *backupsv1alpha1.Backup, key string, controlPlanes ControlPla
 		Strategy:    b.Spec.StrategyRef.Name,
 		TakenAt:     b.Spec.TakenAt,
 		StoredAt:    b.Spec.TakenAt,
-		Object:      ManifestObject{File: path.Base(key)},
+		Object:      ManifestObject{File: path.Base(key), NamespaceUID: S3Object{Key: key}.Folder().NamespaceUID()},
 		Etcd: ManifestEtcd{
 			Version:    facts.Version,
 			ClusterID:  facts.ClusterID,

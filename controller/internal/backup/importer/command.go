@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
@@ -57,12 +59,10 @@ func (o *Options) Run(ctx context.Context, connect func() (client.Client, error)
 	if o.shareCredentials && !o.writeCredentials {
 		return nil, errors.New("--" + ShareCredentialsFlag + " needs --write-keys")
 	}
-	// A mirror is read with its own credentials, so the environment's credentials are then needed only for
-	// --write-keys. If they are not needed, an error is ignored, and creds stays empty.
-	needsCredentials := o.Mirror == "" || o.writeCredentials
-	creds, err := EnvironmentCredentials()
-	if err != nil && needsCredentials {
-		return nil, err
+	// A mirror and a private store have their own credentials, so an error counts only once these are needed.
+	creds, credsErr := EnvironmentCredentials()
+	if credsErr != nil && o.writeCredentials {
+		return nil, credsErr
 	}
 	if o.writeCredentials && creds.SessionToken != "" {
 		return nil, errors.New("--write-keys cannot store the credentials in the environment, because " +
@@ -77,15 +77,18 @@ func (o *Options) Run(ctx context.Context, connect func() (client.Client, error)
 	if err != nil {
 		return nil, err
 	}
-	inventory, err := o.Open(ctx, c, o.Tenant, creds)
+	inventory, err := o.Open(ctx, c, o.Tenant, func() (Credentials, error) { return creds, credsErr })
 	if err != nil {
 		return nil, err
 	}
 	inventory.Newest = o.newest
 	inventory.Lineage = o.lineage
 
-	imp := Importer{Client: c, DryRun: o.DryRun}
+	imp := Importer{Client: c, DryRun: o.DryRun, Inherit: o.Tenant != ""}
 	if o.writeCredentials {
+		if inventory.Destinations.Private() {
+			return nil, fmt.Errorf("BackupClass %q has a private store, whose key no tenant needs: leave out --write-keys", o.Class)
+		}
 		if err := inventory.CheckShareable(creds); err != nil {
 			return nil, err
 		}
@@ -120,8 +123,8 @@ func (o *Options) findAndImport(ctx context.Context, inventory *Inventory, imp I
 	if err != nil {
 		return report, err
 	}
-	if len(o.Identities) == 0 {
-		return report, nil
+	if err := o.trustSigningKeys(ctx, inventory, imp); err != nil {
+		return report, err
 	}
 
 	report.ControlPlaneSecrets, err = inventory.Unseal(ctx, items, o.Identities)
@@ -129,6 +132,19 @@ func (o *Options) findAndImport(ctx context.Context, inventory *Inventory, imp I
 		return report, err
 	}
 	return report, imp.CreateSecrets(ctx, report.ControlPlaneSecrets)
+}
+
+// trustSigningKeys makes the controller trust the public keys in a private store, so that it can read the change logs of
+// the imported Backups.
+func (o *Options) trustSigningKeys(ctx context.Context, inventory *Inventory, imp Importer) error {
+	if inventory.Private == nil || o.DryRun {
+		return nil
+	}
+	keys, err := inventory.Private.UntrustedKeys(ctx, imp.Client, o.ControllerNamespace)
+	if err != nil || len(keys) == 0 {
+		return err
+	}
+	return changelogstate.Trust(ctx, imp.Client, deps.Uncached{Reader: imp.Client}, o.ControllerNamespace, keys.PEM())
 }
 
 // existingSchemas returns the schema of each TenantControlPlane, by namespace/name.

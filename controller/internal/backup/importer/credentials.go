@@ -69,9 +69,13 @@ func SecretCredentials(ctx context.Context, r client.Reader, name client.ObjectK
 	return Credentials{Data: data, From: "Secret " + name.String()}, nil
 }
 
-// CheckShareable returns an error if the credentials are the mirror's. Those must never be written into a tenant's
-// namespace.
+// CheckShareable returns an error if the credentials are those of the mirror or the private store. Those must never be
+// written into a tenant's namespace.
 func (inv *Inventory) CheckShareable(creds Credentials) error {
+	if inv.Private != nil && inv.Private.HasKey(creds) {
+		return fmt.Errorf("the S3 credentials in %s are those of the private store, "+
+			"and must not be copied into a tenant's namespace", creds.From)
+	}
 	if inv.Mirror == nil {
 		return nil
 	}

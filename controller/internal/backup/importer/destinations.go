@@ -47,11 +47,17 @@ func LoadDestinations(ctx context.Context, reader client.Reader, className strin
 	return Destinations{Strategy: strategy, Entry: entry}, nil
 }
 
-// For returns the destination of an application.
+// Private reports whether the destinations are in a private store.
+func (d Destinations) Private() bool {
+	return backupstrategy.IsPrivate(d.Strategy)
+}
+
+// For returns the destination of an application. In a private store, that is the parent of its encrypted folders.
 func (d Destinations) For(namespace, name string) (backupstrategy.Destination, error) {
 	// This is the value .Application in the strategy's template. It has no chart values.
 	application := backupstrategy.Application(etcdApplication(name), namespace, nil)
-	return backupstrategy.Render(d.Strategy.Spec.Template, application, d.Entry.Parameters)
+	const anyNamespaceUID = ""
+	return backupstrategy.RenderIn(d.Strategy, application, d.Entry.Parameters, anyNamespaceUID)
 }
 
 // Bucket returns a destination in the bucket that all etcds of the given namespace share. If the namespace is empty, all

@@ -29,6 +29,9 @@ type Importer struct {
 	DryRun bool
 	// Credentials, if set, are written to the Secret that the strategy refers to, in each namespace that lacks it.
 	Credentials map[string][]byte
+	// Inherit gives a namespace access to the folders of earlier namespaces of its name, in a private store. Without it,
+	// their snapshots are refused.
+	Inherit bool
 }
 
 // CreateBackups creates a Backup for each item with the outcome Found, and updates the outcome. A restore also needs a
@@ -43,7 +46,7 @@ func (imp Importer) CreateBackups(ctx context.Context, items []*Item) (missing [
 		if err := imp.createBackup(ctx, item); err != nil {
 			return missing, err
 		}
-		if item.Outcome == Refused {
+		if item.Outcome == Refused || item.request.Destination.Private {
 			continue
 		}
 
@@ -91,8 +94,11 @@ func (imp Importer) createBackup(ctx context.Context, item *Item) error {
 		item.refuse(noNamespace)
 		return nil
 	}
+	if err := imp.inheritFolder(ctx, item); err != nil {
+		return err
+	}
 
-	if imp.DryRun {
+	if imp.DryRun || item.Outcome == Refused {
 		return nil
 	}
 	return imp.writeBackup(ctx, item)

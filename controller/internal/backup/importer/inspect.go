@@ -3,7 +3,9 @@ package importer
 import (
 	"cmp"
 	"context"
+	"io"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 
@@ -12,7 +14,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -32,10 +36,17 @@ func (inv *Inventory) inspect(ctx context.Context, item *Item) error {
 	item.request = newRequest(snapshot)
 
 	var err error
-	if item.hasManifest() {
+	switch {
+	case item.isEncrypted() && !inv.Destinations.Private():
+		item.refuse("it is in a private store: name that store's Secret in annotation %s of strategy %q",
+			backupstrategy.AnnotationPrivateStore, inv.Destinations.Strategy.Name)
+	case item.hasManifest():
 		err = inv.readManifest(ctx, item)
-	} else {
+	default:
 		err = inv.readContent(ctx, item, snapshot)
+	}
+	if err == nil && item.Outcome == Found {
+		err = inv.checkIdentity(ctx, item)
 	}
 	if fault.ClassOf(err) == fault.Terminal {
 		item.refuse("%v", err)
@@ -63,6 +74,9 @@ func (inv *Inventory) readManifest(ctx context.Context, item *Item) error {
 	if err != nil {
 		item.refuse("%s%s: %v", item.Key, backupstrategy.ManifestSuffix, err)
 		return nil //nolint:nilerr // the item reports it
+	}
+	if item.isEncrypted() {
+		item.SizeBytes = manifest.Object.SizeBytes // The listing has the compressed size.
 	}
 	item.fillFromManifest(manifest)
 	return nil
@@ -140,8 +154,7 @@ func namesAreValid(m backupstrategy.Manifest) bool {
 // readContent fills in an item that has no manifest. It takes the namespace and the application from the members'
 // addresses in the snapshot.
 func (inv *Inventory) readContent(ctx context.Context, item *Item, snapshot string) error {
-	// Peek reads only a few pages of the snapshot, and does not verify it.
-	facts, err := database.Peek(ctx, store.At(ctx, inv.Bucket, item.Key), item.SizeBytes)
+	facts, err := inv.peek(ctx, item)
 	if err != nil {
 		return err
 	}
@@ -167,6 +180,26 @@ func (inv *Inventory) readContent(ctx context.Context, item *Item, snapshot stri
 	item.refuse("it has no manifest, and its members' addresses contain no namespace: " +
 		"create its Backup manually, as in " + manual.ExampleBackupOfObject)
 	return nil
+}
+
+// peek reads only a few pages of a snapshot, and does not verify it. An encrypted snapshot can be read only from its
+// start, so it is downloaded first.
+func (inv *Inventory) peek(ctx context.Context, item *Item) (database.Facts, error) {
+	if !item.isEncrypted() {
+		return database.Peek(ctx, store.At(ctx, inv.Bucket, item.Key), item.SizeBytes)
+	}
+	file, err := scratch.TempFile(os.TempDir())
+	if err != nil {
+		return database.Facts{}, err
+	}
+	defer func() { _ = file.Close() }()
+	if err := artifact.Download(ctx, inv.Bucket, item.Key, artifact.Record{}, file); err != nil {
+		return database.Facts{}, err
+	}
+	if item.SizeBytes, err = file.Seek(0, io.SeekEnd); err != nil {
+		return database.Facts{}, err
+	}
+	return database.Peek(ctx, file, item.SizeBytes)
 }
 
 // parseMemberURL parses an address such as https://etcd-x2k4p.etcd.tenant-a.svc:2380. The Service is named CLUSTER, or

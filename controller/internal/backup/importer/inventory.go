@@ -10,7 +10,6 @@ package importer
 import (
 	"cmp"
 	"context"
-	"path"
 	"slices"
 	"strings"
 
@@ -32,8 +31,10 @@ type Bucket interface {
 // Inventory lists the part of a bucket that a strategy writes to, or a mirror.
 type Inventory struct {
 	// Exactly one of Bucket and Mirror is set.
-	Bucket       Bucket
-	Mirror       *Mirror
+	Bucket Bucket
+	Mirror *Mirror
+	// Private is set if Bucket is a private store whose identities and recovery documents are to be used.
+	Private      *PrivateStore
 	Destinations Destinations
 	// Newest limits the number of snapshots of each lineage, and 0 means no limit. With a limit, flawed snapshots are
 	// skipped too. Those are safety snapshots, and snapshots with only half-restored control planes.
@@ -58,10 +59,8 @@ const concurrentReads = 16
 
 // snapshotName returns the name of the snapshot in an object, or false if the key is not that of a snapshot.
 func snapshotName(key string) (string, bool) {
-	if name, isWhole := strings.CutSuffix(path.Base(key), backupstrategy.SnapshotSuffix); isWhole {
-		return name, true
-	}
-	return strings.CutSuffix(path.Base(key), backupstrategy.ControlPlaneSuffix)
+	name, _, isSnapshot := backupstrategy.SnapshotNameOf(key)
+	return name, isSnapshot
 }
 
 // Find lists the snapshots, sorted by namespace and then from the oldest to the newest.
@@ -125,6 +124,7 @@ func (inv *Inventory) listBucket(ctx context.Context) ([]*Item, error) {
 		_, isStaged := artifact.PreparedFor(object.Key)
 		isFolder := strings.HasSuffix(object.Key, "/") // some stores list folders
 		_, isSnapshot := snapshotName(object.Key)
+		isSigningKey := strings.HasPrefix(object.Key, "~changelog/keys/")
 		switch {
 		case isStaged:
 			inv.skip(object.Key, "staged snapshot of a restore")
@@ -134,8 +134,10 @@ func (inv *Inventory) listBucket(ctx context.Context) ([]*Item, error) {
 				SizeBytes: object.Size,
 				TakenAt:   object.Modified.UTC(),
 				Outcome:   Found,
+
+				namespaceUID: namespaceUIDOf(object.Key),
 			})
-		case !isFolder && !inChangeLog(object.Key):
+		case !isFolder && !isSigningKey && !inChangeLog(object.Key):
 			otherSizes[object.Key] = object.Size
 		}
 	}

@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
+
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
@@ -59,6 +60,8 @@ type Item struct {
 	companions map[string]int64
 	// mirrored is set if the item is a copy in a mirror.
 	mirrored *mirrorCopy
+	// namespaceUID selects the encrypted folder of a private store in which the snapshot is, or was before it was copied.
+	namespaceUID string
 }
 
 // State describes the snapshot for package goodstate, which finds the newest good snapshot for a recovery. The state's
@@ -103,6 +106,9 @@ func (i *Item) StoreIn(class Destinations) error {
 	if err != nil {
 		return err
 	}
+	if i.namespaceUID != "" {
+		destination = destination.OfNamespace(types.UID(i.namespaceUID))
+	}
 
 	i.request.Namespace = i.Namespace
 	i.request.ApplicationRef = etcdApplication(i.Application)
@@ -121,7 +127,8 @@ func (i *Item) refuse(format string, args ...any) {
 
 // ofOneControlPlane reports whether the item's name, its manifest or its content says so.
 func (i *Item) ofOneControlPlane() bool {
-	return i.OnlyPrefix != "" || strings.HasSuffix(i.Key, backupstrategy.ControlPlaneSuffix)
+	_, ofControlPlane, _ := backupstrategy.SnapshotNameOf(i.Key)
+	return i.OnlyPrefix != "" || ofControlPlane
 }
 
 // IsFromFile reports whether the snapshot was imported from a file. It then says nothing about its etcd.

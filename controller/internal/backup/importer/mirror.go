@@ -1,11 +1,8 @@
 package importer
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -15,12 +12,9 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 )
 
 // Mirror is a BackupMirror with the private keys that decrypt it.
@@ -160,10 +154,13 @@ func (inv *Inventory) fillFromCopy(item *Item, m mirror.Manifest) {
 	description.Object.SizeBytes = m.Snapshot.SizeBytes
 	description.Object.Checksum = m.Snapshot.Checksum
 
-	snapshot := strings.TrimSuffix(description.Object.File, backupstrategy.SnapshotSuffix)
+	snapshot := strings.TrimSuffix(description.Object.File, backupstrategy.EncryptedSuffix)
+	snapshot = strings.TrimSuffix(snapshot, backupstrategy.SnapshotSuffix)
 	if !validObjectNames(snapshot) {
 		snapshot = "copy-" + m.Name.ID
 	}
+	// The round trip drops anything that is not a UID.
+	item.namespaceUID = namespaceUIDOf("~" + description.Object.NamespaceUID + "/" + snapshot)
 
 	item.SizeBytes = m.Snapshot.SizeBytes
 	item.Sealed = len(m.Recovery) > 0
@@ -181,39 +178,4 @@ func (inv *Inventory) fillFromCopy(item *Item, m mirror.Manifest) {
 	if err := item.StoreIn(inv.Destinations); err != nil {
 		item.refuse("%v", err)
 	}
-}
-
-// documentOfCopy reads the recovery document in a copy's manifest. It downloads the manifest again: items do not keep
-// their documents, because thousands of them would fill the memory.
-func (inv *Inventory) documentOfCopy(ctx context.Context, item *Item) (sealing.Secrets, error) {
-	manifest, err := inv.openManifest(ctx, item)
-	if err != nil {
-		return sealing.Secrets{}, err
-	}
-
-	document, err := sealing.Decode(bytes.NewReader(manifest.Recovery))
-	if err != nil {
-		return document, fault.Terminalf(backupsv1alpha1.ReasonArtifactInvalid,
-			"the recovery document of %s: %w", item.Key, err)
-	}
-	return document, nil
-}
-
-// Namespaces reads the namespaces in the recovery document of a copy. A stored copy may have none, and a snapshot
-// outside a mirror never has any.
-func (inv *Inventory) Namespaces(ctx context.Context, item *Item) ([]tenancy.Namespace, error) {
-	if item.mirrored == nil || !item.Sealed {
-		return nil, nil
-	}
-	manifest, err := inv.openManifest(ctx, item)
-	if err != nil {
-		return nil, err
-	}
-
-	var document tenancy.Document
-	if err := json.Unmarshal(manifest.Recovery, &document); err != nil {
-		// The decoder's error could quote a secret.
-		return nil, fmt.Errorf("the recovery document of %s is damaged: choose another with --backup", item.Key)
-	}
-	return document.Namespaces, nil
 }

@@ -25,13 +25,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
+const trustAdvice = "pass its CA with --ca-bundle"
+
 // Source holds the flags that say where snapshots are, and how to read them.
 type Source struct {
 	// Class is the BackupClass that the Backups get. Without a Mirror, its bucket is searched.
 	Class string
 	// Mirror names the BackupMirror to search, if any.
 	Mirror string
-	// ControllerNamespace holds the Secrets of BackupMirrors.
+	// ControllerNamespace holds the Secrets of BackupMirrors and private stores.
 	ControllerNamespace string
 	// Identities are the private keys in the identity file. Load sets them.
 	Identities []age.Identity
@@ -58,7 +60,7 @@ func (s *Source) Register(fs *flag.FlagSet) {
 	fs.StringVar(&s.caBundleFile, "ca-bundle", "",
 		"PEM `file` with the CAs of the class's store, beside the system's (default $AWS_CA_BUNDLE)")
 	fs.StringVar(&s.ControllerNamespace, "controller-namespace", "cozy-etcd-system",
-		"`namespace` of the controller, which holds the Secrets of BackupMirrors")
+		"`namespace` of the controller, which holds the Secrets of BackupMirrors and private stores")
 }
 
 // Load reads the files that the flags name. Each file is read once, so it can be a pipe.
@@ -97,9 +99,11 @@ func (s *Source) loadIdentities() error {
 	return nil
 }
 
-// Open returns the inventory of a namespace, or of all namespaces if the namespace is empty. The given credentials are
-// for the class's bucket. A mirror is read with the credentials in its own Secret.
-func (s *Source) Open(ctx context.Context, c client.Reader, namespace string, creds Credentials) (*Inventory, error) {
+// Open returns the inventory of a namespace, or of all namespaces if the namespace is empty. A mirror and a private
+// store are read with their own Secrets. Open calls bucketCredentials only for any other bucket.
+func (s *Source) Open(
+	ctx context.Context, c client.Reader, namespace string, bucketCredentials func() (Credentials, error),
+) (*Inventory, error) {
 	destinations, err := LoadDestinations(ctx, c, s.Class)
 	if err != nil {
 		return nil, err
@@ -112,6 +116,15 @@ func (s *Source) Open(ctx context.Context, c client.Reader, namespace string, cr
 	}
 
 	destination, err := destinations.Bucket(namespace)
+	if err != nil {
+		return nil, err
+	}
+	if destination.Private {
+		inventory.Private, err = s.OpenPrivate(ctx, c, destination, s.endpoint)
+		inventory.Bucket = inventory.Private
+		return inventory, err
+	}
+	creds, err := bucketCredentials()
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +167,7 @@ func (s *Source) Store(destination backupstrategy.Destination, endpoint string, 
 	config.Endpoint = cmp.Or(endpoint, destination.Endpoint)
 	config.SessionToken = creds.SessionToken
 	config.RequireRoots(s.roots)
-	config.TrustAdvice = "pass its CA with --ca-bundle"
+	config.TrustAdvice = trustAdvice
 	return s3.New(config)
 }
 

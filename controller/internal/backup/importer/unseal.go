@@ -3,6 +3,7 @@ package importer
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 )
 
 // maxDocumentBytes bounds the size of an encrypted recovery document. A control plane takes about 10 KiB of it.
@@ -83,7 +85,7 @@ func (inv *Inventory) Unseal(
 	var secrets []*ControlPlaneSecret
 	hasKeys := map[keyOwner]bool{}
 	for _, item := range sortedNewestFirst(items) {
-		hasDocument := item.Sealed && item.Outcome != Refused
+		hasDocument := inv.CanOpen(item, identities) && item.Outcome != Refused
 		if !hasDocument || allHaveKeys(item, hasKeys) {
 			continue
 		}
@@ -205,26 +207,79 @@ func mergeLineages(secrets []*ControlPlaneSecret) []*ControlPlaneSecret {
 	return kept
 }
 
+// CanOpen reports whether an item has a recovery document, and there is a private key to try. The identities are those
+// of --identity.
+func (inv *Inventory) CanOpen(item *Item, identities []age.Identity) bool {
+	return item.Sealed && (item.isEncrypted() || len(identities) > 0)
+}
+
 // Document decrypts the recovery document of a sealed item. The error is terminal unless the object store is
 // unavailable.
 func (inv *Inventory) Document(ctx context.Context, item *Item, identities []age.Identity) (sealing.Secrets, error) {
-	if item.mirrored != nil {
-		return inv.documentOfCopy(ctx, item)
+	if item.hasWholeDocument() {
+		whole, err := inv.wholeDocument(ctx, item)
+		if err != nil {
+			return sealing.Secrets{}, err
+		}
+		document, err := sealing.Decode(bytes.NewReader(whole))
+		if err != nil {
+			return document, fault.Terminalf(backupsv1alpha1.ReasonArtifactInvalid,
+				"the recovery document of %s: %w", item.Key, err)
+		}
+		return document, nil
 	}
 
-	encrypted, err := inv.readCompanion(ctx, item, backupstrategy.SecretsSuffix, maxDocumentBytes)
-	if fault.ClassOf(err) == fault.Terminal {
-		return sealing.Secrets{}, errInvalidDocument(item, err)
-	}
+	encrypted, err := inv.readDocument(ctx, item)
 	if err != nil {
 		return sealing.Secrets{}, err
 	}
-
 	document, err := sealing.OpenDocument(encrypted, identities)
 	if err != nil {
 		return document, errInvalidDocument(item, err)
 	}
 	return document, nil
+}
+
+// Namespaces reads the namespaces in an item's recovery document. Only a whole document has any.
+func (inv *Inventory) Namespaces(ctx context.Context, item *Item) ([]tenancy.Namespace, error) {
+	if !item.hasWholeDocument() {
+		return nil, nil
+	}
+	whole, err := inv.wholeDocument(ctx, item)
+	if err != nil {
+		return nil, err
+	}
+
+	var document tenancy.Document
+	if err := json.Unmarshal(whole, &document); err != nil {
+		// The decoder's error could quote a secret.
+		return nil, fmt.Errorf("the recovery document of %s is damaged: choose another with --backup", item.Key)
+	}
+	return document.Namespaces, nil
+}
+
+// hasWholeDocument reports whether the item's document is in a place that tenants cannot write.
+func (i *Item) hasWholeDocument() bool {
+	return i.Sealed && (i.mirrored != nil || i.isEncrypted())
+}
+
+// wholeDocument downloads and decrypts a whole document. Items do not keep their documents, because thousands of them
+// would fill the memory.
+func (inv *Inventory) wholeDocument(ctx context.Context, item *Item) ([]byte, error) {
+	if item.mirrored == nil {
+		return inv.decryptDocument(ctx, item)
+	}
+	manifest, err := inv.openManifest(ctx, item)
+	return manifest.Recovery, err
+}
+
+// readDocument downloads the encrypted document beside a snapshot.
+func (inv *Inventory) readDocument(ctx context.Context, item *Item) ([]byte, error) {
+	encrypted, err := inv.readCompanion(ctx, item, backupstrategy.SecretsSuffix, maxDocumentBytes)
+	if fault.ClassOf(err) == fault.Terminal {
+		return nil, errInvalidDocument(item, err)
+	}
+	return encrypted, err
 }
 
 func errInvalidDocument(item *Item, cause error) error {

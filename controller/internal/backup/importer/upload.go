@@ -9,6 +9,7 @@ import (
 	"io"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -47,7 +48,13 @@ func PlanUpload(ctx context.Context, c client.Client, file *File, etcd client.Ob
 	if err != nil {
 		return nil, err
 	}
-	backup, err := file.newBackup(etcd, destinations)
+	namespace := &corev1.Namespace{}
+	if destinations.Private() {
+		if err := c.Get(ctx, client.ObjectKey{Name: etcd.Namespace}, namespace); err != nil {
+			return nil, fmt.Errorf("read namespace %q: %w", etcd.Namespace, err)
+		}
+	}
+	backup, err := file.newBackup(etcd, destinations, string(namespace.UID))
 	if err != nil {
 		return nil, err
 	}
@@ -70,18 +77,19 @@ func PlanUpload(ctx context.Context, c client.Client, file *File, etcd client.Ob
 }
 
 // newBackup builds the file's Backup. It records no revision and no cluster, because the file may come from another etcd.
-func (f *File) newBackup(etcd client.ObjectKey, class Destinations) (*backupsv1alpha1.Backup, error) {
+// namespaceUID is empty unless the store is private.
+func (f *File) newBackup(etcd client.ObjectKey, class Destinations, namespaceUID string) (*backupsv1alpha1.Backup, error) {
 	destination, err := class.For(etcd.Namespace, etcd.Name)
 	if err != nil {
 		return nil, err
 	}
 	// Each import of the same content to the same place gets the same name.
-	id := sha256.Sum256(fmt.Appendln(nil, f.record.Checksum, etcd, destination.Bucket, destination.Prefix))
+	id := sha256.Sum256(fmt.Appendln(nil, f.record.Checksum, etcd, destination.Bucket, destination.Prefix+namespaceUID))
 	name := fmt.Sprintf("import-%s-%x", strings.TrimRight(f.Name[:min(len(f.Name), maxNameInBackup)], "-."), id[:5])
 
 	item := &Item{
 		Namespace: etcd.Namespace, Application: etcd.Name, OnlyPrefix: f.Prefix, SizeBytes: f.record.SizeBytes,
-		request: newRequest(name),
+		request: newRequest(name), namespaceUID: namespaceUID,
 	}
 	item.request.Name = name
 	item.request.TakenAt = metav1.NewTime(f.Time)

@@ -196,3 +196,22 @@ func TestKeptDownloadIsReusedAndVerified(t *testing.T) {
 	require.NoError(t, os.Rename(fakeSnapshot(t, defaultNamespace("/uid-1/")), files[0]))
 	assert.Contains(t, f.run(command.ExitError, "ls", "nightly", "--download-dir", dir).stderr, "Delete the file")
 }
+
+func TestATenantIsToldWhatWorksWithoutTheKeyOfAPrivateStore(t *testing.T) {
+	f := newFakeTenant(t)
+	f.restricted = true
+	d := backupstrategy.Destination{
+		Endpoint: f.endpoint, Bucket: "bucket", Prefix: "tenant-a/~11111111-1111-1111-1111-111111111111/", CredentialsSecretName: "store",
+	}
+	var err error
+	f.backup, err = backupstrategy.NewBackup(backupstrategy.BackupRequest{
+		Name: "nightly", Namespace: "tenant-a", Strategy: "s3", Destination: d, Snapshot: "nightly", TakenAt: metav1.Unix(1e9, 0),
+		ApplicationRef: f.backup.Spec.ApplicationRef, Artifact: backupsv1alpha1.BackupArtifact{URI: d.URI("nightly"), SizeBytes: 1},
+	})
+	require.NoError(t, err)
+
+	for _, args := range [][]string{{"ls", "nightly"}, {"ls", "nightly", "--endpoint", f.endpoint}} {
+		assert.Regexp(t, "only administrators can read.*restore and undelete work", f.run(command.ExitForbidden, args...).stderr)
+	}
+	assert.Zero(t, f.requests.Load())
+}

@@ -42,7 +42,8 @@ func Commands(env *command.Env) []*cobra.Command {
 const sourceHelp = `
 
 A source is the name of a Backup, or a snapshot file, which needs no cluster. A Backup is downloaded
-with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else with the strategy's Secret if you may read it.`
+with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else with the strategy's Secret if you may read it.
+Only an administrator can read a private store, with its Secret in the controller's namespace.`
 
 const namespaceHelp = `
 

@@ -57,6 +57,7 @@ an etcd snapshot with that control plane's Secrets, and nothing of its neighbors
 A half-restored state is refused, and so are the keys that a move or a deletion has left behind.
 
 The Backup is downloaded with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else with the strategy's Secret.
+Only an administrator can read a private store, with its Secret in the controller's namespace.
 You must be allowed to list all TenantControlPlanes and DataStores.` + atHelp,
 		Example: `  kubectl cozy-etcd export nightly --control-plane prod --file prod.db -n tenant-a
   kubectl cozy-etcd export --at 2026-12-24T14:02:00Z --control-plane customer/prod --file prod.db -n tenant-a`,

@@ -33,6 +33,7 @@ If the control plane has moved to another etcd, it first prints the export and t
 Changes of the status alone are only counted, unless you use -o.
 
 The log is read with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else with the strategy's Secret if you may read it.
+Only an administrator can read a private store, with its Secret in the controller's namespace.
 A Backup is downloaded only if the log does not tell whether the object exists.` + namespaceHelp,
 		Example: `  # When was the namespace deleted?
   kubectl cozy-etcd history namespace/shop -n tenant-a --control-plane prod

@@ -25,8 +25,9 @@ func importCommand(env *command.Env) *cobra.Command {
 		Long: `Create Backups for the snapshots in the bucket of a BackupClass, or for the copies in a BackupMirror.
 To also install and restore the etcds, use recover.
 
-It reads the bucket with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and a mirror with the mirror's Secret.
+It reads the bucket with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and a mirror or a private store with its own Secret.
 It imports the snapshots of all tenants, unless -n or --tenant selects one.
+In a private store, only a selected tenant gets the snapshots of an earlier namespace of its name.
 The exit code is 3 if a snapshot or the keys of a control plane were refused; the rest is imported.
 
 ` + importFileHelp,

@@ -26,7 +26,8 @@ import (
 
 const importFileHelp = `With --file, it makes a Backup of a file that export has written, for the etcd that the control plane uses now.
 It verifies the file, uploads it, and reads it back. --class defaults to the class that the command backup would use.
-Without AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, it uses the strategy's Secret. The exit code is 3 if the file is refused.
+Without AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and for a private store, it uses the strategy's Secret.
+The exit code is 3 if the file is refused.
 Only "restore BACKUP" and "undelete --backup BACKUP" use that Backup. It stays until you mark it for removal.`
 
 // fileImport is one run of "import --file".
@@ -171,8 +172,16 @@ func (f *fileImport) findControlPlane(
 		"%s, or wait if Kamaji is moving it here", name, etcd.String(), dataStore.Name, advice)
 }
 
-// runUpload uploads with the S3 credentials in the environment, or else with those in the strategy's Secret.
+// runUpload uploads with the S3 credentials in the environment, or else with those in the strategy's Secret. A private
+// store always uses its Secret.
 func runUpload(ctx context.Context, c client.Reader, options *importer.Options, upload *importer.Upload) error {
+	if upload.Object.Private {
+		bucket, err := options.OpenPrivate(ctx, c, upload.Object.Folder(), options.ClassEndpoint())
+		if err != nil {
+			return err
+		}
+		return upload.Run(ctx, bucket)
+	}
 	creds, err := importer.EnvironmentCredentials()
 	if os.Getenv(etcdv1alpha2.AccessKeyIDKey) == "" && os.Getenv(etcdv1alpha2.SecretAccessKeyKey) == "" {
 		secret := client.ObjectKey{Namespace: upload.Backup.Namespace, Name: upload.Object.CredentialsSecretName}

@@ -50,9 +50,10 @@ const longHelp = "Recover the etcds of tenants, and their control planes' keys, 
 	"A control plane that was deleted, or created again with a new key prefix, gets its last data " +
 	"if --include-control-planes names it.\n" +
 	"An application's own etcd returns with that application, also without --full.\n" +
-	"Without --full, an etcd that Flux installed gets its HelmRelease back, from a mirror. " +
+	"Without --full, an etcd that Flux installed gets its HelmRelease back, from a mirror or a private store.\n" +
 	"Otherwise --chart installs it, with the helm program.\n" +
-	"A bucket is read with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else with a --credentials " +
+	"A private store is read with its Secret in the controller's namespace, and needs no other key.\n" +
+	"Any other bucket is read with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else with a --credentials " +
 	"that has no {namespace}.\n" +
 	"For a restore from a mirror, the private key is stored in the controller's namespace, and deleted afterwards."
 
@@ -61,6 +62,9 @@ const examples = `  # Show what would be done
 
   # Bring back all etcds of a lost Cozystack
   kubectl cozy-etcd recover -A --full --mirror offsite --identity key.txt
+
+  # Do the same from a private store
+  kubectl cozy-etcd recover -A --full --class cozy-etcd
 
   # Recover one tenant and start its control planes
   kubectl cozy-etcd recover -n tenant-a --mirror offsite --identity key.txt --apply \

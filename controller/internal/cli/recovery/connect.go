@@ -60,6 +60,10 @@ func connect(ctx context.Context, env *command.Env, o *planning.Options) (*sessi
 			return nil, err
 		}
 	}
+	if o.Credentials != "" && s.Staging.Private() {
+		return nil, command.Errorf(command.ExitUsage,
+			"strategy %s has a private store, whose key no tenant needs: leave out --credentials", s.Staging.Strategy.Name)
+	}
 	if err := s.loadChangeLogKeys(ctx); err != nil {
 		return nil, err
 	}
@@ -97,18 +101,17 @@ func (s *session) loadStagingCredentials(ctx context.Context) error {
 // openSource opens the mirror or the bucket. A mirror has its own credentials but needs a class, and a bucket has a
 // class but needs credentials.
 func (s *session) openSource(ctx context.Context) error {
-	var creds importer.Credentials
 	var err error
 	if s.FromMirror() {
 		s.Class, err = s.classForMirror(ctx)
 	} else {
-		creds, err = s.bucketCredentials()
+		err = s.checkBucketSource(ctx)
 	}
 	if err != nil {
 		return err
 	}
 
-	s.Inventory, err = s.Open(ctx, s.client, *s.Flags.Namespace, creds)
+	s.Inventory, err = s.Open(ctx, s.client, *s.Flags.Namespace, s.bucketCredentials)
 	if err != nil {
 		return err
 	}
@@ -118,6 +121,19 @@ func (s *session) openSource(ctx context.Context) error {
 		bucket := &s.Inventory.Mirror.Bucket
 		bucket.Store = readOnly(bucket.Store)
 		return s.checkMirror(s.Inventory.Mirror.CheckSeparate(ctx))
+	}
+	return nil
+}
+
+// checkBucketSource finds out whether the bucket of --class is a private store, and refuses the flags that need one.
+func (s *session) checkBucketSource(ctx context.Context) error {
+	class, err := importer.LoadDestinations(ctx, s.client, s.Class)
+	if err != nil {
+		return err
+	}
+	s.FromPrivateStore = class.Private()
+	if problem := s.SourceProblem(); problem != "" {
+		return command.Errorf(command.ExitUsage, "%s", problem)
 	}
 	return nil
 }
@@ -146,6 +162,9 @@ func (s *session) openPrimaryStore(
 	endpoint := ""
 	if object.Endpoint == staging.Endpoint {
 		endpoint = s.ForwardedEndpoint()
+	}
+	if object.Private {
+		return s.OpenPrivate(ctx, s.client, object.Folder(), endpoint)
 	}
 	holders := append(tenancy.Ancestors(namespace), namespace)
 	if s.HasKeyPerOwner(object.CredentialsSecretName) {
@@ -224,7 +243,7 @@ func (s *session) checkMirror(separateErr error) error {
 }
 
 // loadChangeLogKeys collects the public keys that may have signed a change log. They come from --signing-keys, and from
-// the mirror or the controller's namespace. It never reads keys from the bucket of --class, which tenants can write.
+// the mirror, the private store or the controller's namespace. It reads none from a bucket that tenants can write.
 func (s *session) loadChangeLogKeys(ctx context.Context) error {
 	var stored changelog.Keys
 	var err error
@@ -232,6 +251,9 @@ func (s *session) loadChangeLogKeys(ctx context.Context) error {
 		stored, err = s.Inventory.Mirror.SigningKeys(ctx)
 	} else {
 		stored, err = changelogstate.TrustedKeys(ctx, s.client, s.ControllerNamespace)
+	}
+	if s.FromPrivateStore && err == nil {
+		err = s.addKeysOfPrivateStore(ctx)
 	}
 	// If only snapshots are recovered, the keys just serve to say that a log has newer data.
 	needed := !s.Choice.Target.IsZero() || len(s.Choices) > 0
@@ -242,5 +264,16 @@ func (s *session) loadChangeLogKeys(ctx context.Context) error {
 	s.LogKeys = changelog.Keys{}
 	maps.Copy(s.LogKeys, stored)
 	maps.Copy(s.LogKeys, s.SigningKeys)
+	return nil
+}
+
+// addKeysOfPrivateStore adds the store's public keys to those that this run makes the controller trust.
+func (s *session) addKeysOfPrivateStore(ctx context.Context) error {
+	keys, err := s.Inventory.Private.UntrustedKeys(ctx, s.client, s.ControllerNamespace)
+	if err != nil {
+		return err
+	}
+	maps.Copy(keys, s.SigningKeys)
+	s.SigningKeys = keys
 	return nil
 }

@@ -336,7 +336,7 @@ func TestAnOlderDocumentSaysWhatItLacks(t *testing.T) {
 
 func TestAFullRecoveryNeedsATrustedMirror(t *testing.T) {
 	fromBucket := options{Class: "primary", Full: true}
-	require.Contains(t, fromBucket.UsageProblem("a"), "--full needs --mirror")
+	require.Contains(t, fromBucket.SourceProblem(), "--full needs --mirror")
 
 	s := &session{Options: &options{Full: true}}
 	require.Error(t, s.checkMirror(fault.Terminalf("MirrorInvalid", "it shares a bucket with a class")))

@@ -26,16 +26,31 @@ var none sealing.Secrets
 func TestContradictoryFlagsAreRefused(t *testing.T) {
 	bucket, mirror := importer.Source{Class: "c"}, importer.Source{Mirror: "m"}
 	for want, o := range map[string]options{
-		"either one tenant":      {Source: mirror, AllNamespaces: true},
-		"name the source":        {},
-		"--apply needs --mirror": {Source: bucket, Apply: true},
-		"needs --staging-class":  {Source: bucket, Rehearse: true},
-		"needs --rehearse":       {Source: bucket, StagingClass: "s"},
-		"--parallel":             {Source: bucket},
+		"either one tenant":     {Source: mirror, AllNamespaces: true},
+		"name the source":       {},
+		"needs --staging-class": {Source: bucket, Rehearse: true},
+		"needs --rehearse":      {Source: bucket, StagingClass: "s"},
+		"--parallel":            {Source: bucket},
 	} {
 		require.Contains(t, o.UsageProblem("a"), want)
 	}
 	require.Empty(t, (&options{Source: mirror, Apply: true, Parallel: 1, Timeout: 1}).UsageProblem("a"))
+}
+
+func TestControlPlanesAreCreatedOnlyFromDocumentsThatNoTenantCouldForge(t *testing.T) {
+	bucket := importer.Source{Class: "c"}
+	require.Contains(t, (&options{Source: bucket, Apply: true}).SourceProblem(), "--apply needs --mirror or a private store")
+
+	private := &options{Source: bucket, FromPrivateStore: true, Full: true}
+	require.Empty(t, private.SourceProblem())
+	require.True(t, (&session{Options: private}).SourceTrusted())
+
+	// That key opens the documents from before the store became private.
+	identity, err := sealingtest.ClassicKey()
+	require.NoError(t, err)
+	private.Identities = append(private.Identities, identity)
+	require.Contains(t, private.SourceProblem(), "leave out --identity")
+	require.False(t, (&session{Options: private}).SourceTrusted())
 }
 
 func TestChoiceOfTheSnapshot(t *testing.T) {

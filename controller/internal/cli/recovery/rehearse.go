@@ -12,7 +12,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
@@ -89,10 +88,13 @@ func (s *session) copyToStaging(ctx context.Context, t *execution.Etcd, restored
 
 // openStagingStore opens the staging class's bucket, with --credentials or else with the Secret in the etcd's
 // namespace.
-func (s *session) openStagingStore(ctx context.Context, t *execution.Etcd) (*s3.Store, error) {
+func (s *session) openStagingStore(ctx context.Context, t *execution.Etcd) (changelog.Bucket, error) {
 	destination, err := s.Staging.For(t.Name.Namespace, t.Name.Name)
 	if err != nil {
 		return nil, err
+	}
+	if destination.Private {
+		return s.OpenPrivate(ctx, s.client, destination, s.StagingEndpoint)
 	}
 
 	// The plan has refused the etcd if both Secrets are missing.

@@ -80,7 +80,7 @@ func (s *session) createBackup(ctx context.Context, t *execution.Etcd, planned *
 	// The importer writes its result into the item, so it gets a copy.
 	snapshot := new(*planned)
 	snapshot.Backup = name
-	imp := importer.Importer{Client: s.client, Credentials: t.NewCredentials.Data}
+	imp := importer.Importer{Client: s.client, Credentials: t.NewCredentials.Data, Inherit: true}
 	if _, err := imp.CreateBackups(ctx, []*importer.Item{snapshot}); err != nil {
 		return err
 	}
@@ -258,14 +258,14 @@ func (s *session) nextJobName(t *planning.EtcdPlan) string {
 	}
 }
 
-// trustSigningKeys makes the controller trust the keys of --signing-keys, so that it can verify the logs too.
-// That includes the logs of Backups that the user imports later.
+// trustSigningKeys makes the controller trust the keys of --signing-keys or of a private store, so that it can
+// verify the logs too. That includes the logs of Backups that the user imports later.
 func (s *session) trustSigningKeys(ctx context.Context, _ *execution.Etcd) error {
 	if len(s.SigningKeys) == 0 {
 		return nil
 	}
 	if err := changelogstate.Trust(ctx, s.client, s.Reader, s.ControllerNamespace, s.SigningKeys.PEM()); err != nil {
-		return fmt.Errorf("trust the keys of --signing-keys: %w", err)
+		return fmt.Errorf("trust the public signing keys: %w", err)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package source
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/url"
@@ -14,11 +15,13 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/private"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -30,6 +33,8 @@ const fromEnvironment = "the environment"
 
 // endpointRemedy is the end of an error about an endpoint that cannot be trusted. Its argument is that endpoint.
 const endpointRemedy = "If you trust the endpoint that it names, %q, pass it with --endpoint"
+
+const trustAdvice = "pass the store's CA with --ca-bundle"
 
 // backupBucket is the bucket that has a Backup's snapshot and its change log.
 type backupBucket struct {
@@ -51,13 +56,18 @@ func (o Options) openBucket(
 		return nil, err
 	}
 
-	// The credentials and the name of their origin stay empty here, until setCredentials adds them.
-	config := location.StoreConfig(object.Folder(), nil, "")
-	config.TrustAdvice = "pass the store's CA with --ca-bundle"
 	roots, err := storeca.ReadRoots(cmp.Or(o.caBundle, os.Getenv("AWS_CA_BUNDLE")))
 	if err != nil {
 		return nil, command.Errorf(command.ExitUsage, "--ca-bundle or AWS_CA_BUNDLE: %w", err)
 	}
+	if object.Private {
+		bucket, err := o.openPrivate(ctx, c, backup, object.Folder(), roots)
+		return &backupBucket{Bucket: bucket, snapshotKey: object.Key, userEndpoint: userEndpoint != ""}, err
+	}
+
+	// The credentials and the name of their origin stay empty here, until setCredentials adds them.
+	config := location.StoreConfig(object.Folder(), nil, "")
+	config.TrustAdvice = trustAdvice
 	config.RequireRoots(roots)
 	secretRef := client.ObjectKey{Namespace: backup.Namespace, Name: object.CredentialsSecretName}
 	if err := setCredentials(ctx, c, secretRef, &config); err != nil {
@@ -76,6 +86,29 @@ func (o Options) openBucket(
 		userEndpoint:    userEndpoint != "",
 		userCredentials: config.CredentialsFrom == fromEnvironment,
 	}, nil
+}
+
+// openPrivate opens a folder of a private store with the Secret in the controller's namespace.
+func (o Options) openPrivate(
+	ctx context.Context, c client.Reader, backup *backupsv1alpha1.Backup, folder backupstrategy.Destination, roots *x509.CertPool,
+) (changelog.Bucket, error) {
+	config, keys, err := credentials.ReadPrivate(ctx, c, cmp.Or(o.controllerNamespace, defaultControllerNamespace), folder)
+	if apierrors.IsForbidden(err) {
+		return nil, errOnlyAdministrators(backup)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w. If the controller runs in another namespace, pass --controller-namespace", err)
+	}
+	config.TrustAdvice = trustAdvice
+	config.RequireRoots(roots)
+	return private.Store{Store: s3.New(config), Keys: keys}, nil
+}
+
+// errOnlyAdministrators tells a user who lacks the Secret of a private store what works without it.
+func errOnlyAdministrators(backup *backupsv1alpha1.Backup) error {
+	return command.Errorf(command.ExitForbidden, "Backup %q is in a private store, which only administrators can read. "+
+		"The commands restore and undelete work without its key, and their --dry-run shows what would return. "+
+		"To read objects, ask an administrator for a file from the command export, and pass that file", backup.Name)
 }
 
 // remedy returns a sentence to append to an error of the store. It is empty if there is no advice.
@@ -107,6 +140,9 @@ func locate(
 	// The Resolver checks that claim against the administrator's strategy.
 	object, err := location.Resolver{Client: c, Reader: deps.Uncached{Reader: c}}.WithControlPlanes().Source(ctx, backup)
 	if apierrors.IsForbidden(err) {
+		if claimed.Encrypted() {
+			return object, errOnlyAdministrators(backup)
+		}
 		// Tenants cannot read strategies. The Backup's own claim is enough if the user chooses the endpoint.
 		if userEndpoint == "" {
 			return object, command.Errorf(command.ExitForbidden,

@@ -31,9 +31,6 @@ const EndUnverified = "The end of the change log is unverified, " +
 // AddLogFlags adds the flags that OpenLog needs besides those of AddFlags.
 func (o *Options) AddLogFlags(env *command.Env, cmd *cobra.Command) {
 	env.AddEtcdFlag(cmd, &o.Etcd)
-	cmd.Flags().StringVar(&o.controllerNamespace, "controller-namespace", "",
-		"The `namespace` with the public keys of the change log (default: what the base records, or "+
-			defaultControllerNamespace+")")
 }
 
 // Log reads the change logs of one etcd.

@@ -39,6 +39,9 @@ func (o *Options) AddFlags(cmd *cobra.Command) {
 		"Keep downloaded snapshots in this `directory`, and reuse them. "+
 			"They contain all Secrets of their control planes")
 	cobra.CheckErr(cmd.MarkFlagDirname("download-dir"))
+	cmd.Flags().StringVar(&o.controllerNamespace, "controller-namespace", "",
+		"The `namespace` with the Secret of a private store and the public keys of the change log (default: "+
+			defaultControllerNamespace+"; for the keys, what the base records)")
 }
 
 // Snapshot is an open snapshot file.

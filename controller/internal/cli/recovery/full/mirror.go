@@ -43,6 +43,9 @@ func (s *Steps) takesOverMirror() bool {
 // ObserveMirror notes the state of the mirror at the start of a run. takeOverMirror compares a second listing with this
 // one. A single listing would depend on the store's clock agreeing with ours.
 func (s *Steps) ObserveMirror(ctx context.Context) error {
+	if !s.FromMirror() {
+		return nil
+	}
 	mirror := &mirrorv1alpha1.BackupMirror{}
 	if err := s.client.Get(ctx, client.ObjectKey{Name: s.Mirror}, mirror); err != nil {
 		return err
@@ -142,6 +145,9 @@ func firstMissing(t *execution.Etcd) string {
 
 // checkMirrorSelects fails if the mirror will never copy the etcd's Backups. Most labels of a namespace do not return.
 func (s *Steps) checkMirrorSelects(ctx context.Context, t *execution.Etcd) error {
+	if !s.FromMirror() {
+		return nil
+	}
 	namespace := &corev1.Namespace{}
 	if err := s.client.Get(ctx, client.ObjectKey{Name: t.Name.Namespace}, namespace); err != nil {
 		return err

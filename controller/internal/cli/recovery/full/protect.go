@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -41,8 +42,12 @@ func (s *Steps) resumeBackups(ctx context.Context, t *execution.Etcd) error {
 	}
 	platformGetsCopies := s.AllNamespaces && !s.mirrorReadOnly
 	if missing := firstMissing(t); missing != "" && platformGetsCopies {
-		t.Problemf(t.Home(), "no Plan or Backup is created, because the mirror is writable, "+
-			"and the copy would lack %s. To give that up, create them yourself", missing)
+		cause := "the mirror is writable, and the copy"
+		if s.FromPrivateStore {
+			cause = "the source's newest snapshot"
+		}
+		t.Problemf(t.Home(), "no Plan or Backup is created, because %s would lack %s. "+
+			"To give that up, create them yourself", cause, missing)
 		return nil
 	}
 
@@ -97,7 +102,7 @@ func (s *Steps) awaitProtection(ctx context.Context, t *execution.Etcd) error {
 		return err
 	}
 	remaining, err := s.Await(ctx, func(ctx context.Context) (string, error) {
-		s.printer.Progressf("Waiting until the new Backup of %s is verified and copied to the mirror…", t.Name)
+		s.printer.Progressf("Waiting until the new Backup of %s protects it…", t.Name)
 		return s.protectionObstacle(ctx, t, t.BackupJob)
 	})
 	if remaining != "" {
@@ -200,7 +205,7 @@ func (s *Steps) findPlan(ctx context.Context, t *execution.Etcd, expected bool) 
 	return found, err
 }
 
-// protectionObstacle returns "" once the etcd is Protected, and the mirror has the job's Backup or a newer one. The
+// protectionObstacle returns "" once the etcd is Protected, and the source has the job's Backup or a newer one. The
 // imported Backup alone could make the etcd look protected.
 func (s *Steps) protectionObstacle(
 	ctx context.Context, t *execution.Etcd, job *backupsv1alpha1.BackupJob,
@@ -230,16 +235,29 @@ func (s *Steps) protectionObstacle(
 	if _, err := s.GetIfExists(ctx, t.Name, protection); err != nil {
 		return "", err
 	}
-	mirror := protection.Status.Mirror
-	hasCopy := mirror != nil && mirror.NewestCopy != nil
-	if !hasCopy || mirror.NewestCopy.TakenAt.Before(&backup.Spec.TakenAt) {
-		return "its new Backup has no copy: check that the BackupMirror selects it", nil
+	if lack := s.whySourceLacks(backup, protection.Status.Mirror); lack != "" {
+		return lack, nil
 	}
 	// A control plane's return does not depend on the running etcd's other problems.
 	if t.Action != planning.KeepRunning && protection.Status.Protection != protectionv1alpha1.Protected {
 		return "its protection is " + string(protection.Status.Protection), nil
 	}
 	return s.applicationObstacle(ctx, t)
+}
+
+// whySourceLacks returns "" once another recovery could start from a Backup, or from a newer one.
+func (s *Steps) whySourceLacks(backup *backupsv1alpha1.Backup, mirror *protectionv1alpha1.Mirror) string {
+	if s.FromPrivateStore {
+		if !meta.IsStatusConditionTrue(backup.Status.Conditions, backupsv1alpha1.ConditionStored) {
+			return "its new Backup has not been found in the store yet"
+		}
+		return ""
+	}
+	hasCopy := mirror != nil && mirror.NewestCopy != nil
+	if !hasCopy || mirror.NewestCopy.TakenAt.Before(&backup.Spec.TakenAt) {
+		return "its new Backup has no copy: check that the BackupMirror selects it"
+	}
+	return ""
 }
 
 // applicationObstacle returns "" once the application of an own etcd is Protected too, and for any other etcd.

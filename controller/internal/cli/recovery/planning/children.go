@@ -25,10 +25,10 @@ func (p *Planner) warnOfChildren(ctx context.Context) {
 	}
 }
 
-// missingChildren searches the mirror only if the selected namespace is missing.
+// missingChildren searches the source only if the selected namespace is missing.
 func (p *Planner) missingChildren(ctx context.Context) ([]string, error) {
 	parent := p.Inventory.Namespace
-	if parent == "" || !p.FromMirror() {
+	if parent == "" || !p.ReadsAllTenants() {
 		return nil, nil
 	}
 	if exists, err := p.GetIfExists(ctx, client.ObjectKey{Name: parent}, &corev1.Namespace{}); exists || err != nil {

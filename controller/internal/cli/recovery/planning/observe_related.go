@@ -49,6 +49,8 @@ type relatedObjects struct {
 	ownKeyErr error
 	// ReleasesKey means that the controller's key for its namespace is bound to an earlier namespace of that name.
 	ReleasesKey bool
+	// InheritsFolder means that its existing namespace gets access to an earlier folder of a private store.
+	InheritsFolder bool
 
 	// These are read only for --full. liveNamespaces has those of the stored namespaces and their ancestors that exist.
 	liveNamespaces map[string]metav1.ObjectMeta

@@ -36,6 +36,9 @@ type Options struct {
 	// Given are the flags as the user has set them, without those that all commands have.
 	Given command.FlagValues
 
+	// FromPrivateStore means that the source is the bucket of a private strategy.
+	FromPrivateStore bool
+
 	// These select the etcds and their snapshots.
 	AllNamespaces bool
 	Exclude       []string
@@ -106,7 +109,7 @@ func (o *Options) AddFlags(f *pflag.FlagSet) {
 			"For one control plane, add \":namespace/name\" to its etcd. Can be repeated")
 	f.StringVar(&o.SigningKeysFile, "signing-keys", "",
 		"A PEM `file` with the public keys that signed the change logs. "+
-			"The controller trusts them from then on. A mirror has its own")
+			"The controller trusts them from then on. A mirror and a private store have their own")
 	f.StringVar(&o.Credentials, "credentials", "",
 		"A Secret, as `namespace/name`, with the S3 credentials of the store that stages restores. "+
 			"It is copied to namespaces that lack them. With {namespace} in it, each gets its own Secret")
@@ -115,7 +118,7 @@ func (o *Options) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.Chart, "chart", "", "The tenant `chart` for etcds that are not installed, as helm accepts it")
 	f.StringVar(&o.chartVersion, "chart-version", "", "The `version` of that chart (default: helm's choice)")
 	f.BoolVar(&o.Apply, "apply", false,
-		"Create the control planes. Only from a mirror, and only in the tenant's own namespaces")
+		"Create the control planes. Only from a mirror or a private store, and only in the tenant's own namespaces")
 	f.BoolVar(&o.ShowSecrets, "show-secrets", false, "Also print the values of releases, which may contain secrets")
 	f.BoolVar(&o.DryRun, "dry-run", false, "Only print the plan and the manifests")
 	f.BoolVarP(&o.Yes, "yes", "y", false,
@@ -137,6 +140,11 @@ func (o *Options) AddFlags(f *pflag.FlagSet) {
 // FromMirror reports whether the source is a mirror, and not the bucket of a BackupClass.
 func (o *Options) FromMirror() bool {
 	return o.Mirror != ""
+}
+
+// ReadsAllTenants reports whether the source's credentials are sure to open the objects of every namespace.
+func (o *Options) ReadsAllTenants() bool {
+	return o.FromMirror() || o.FromPrivateStore
 }
 
 // ForwardedEndpoint returns the address that the flags give the store that stages restores, or "". It holds for each
@@ -168,15 +176,10 @@ func (o *Options) UsageProblem(namespace string) string {
 		return "select either one tenant with -n NAMESPACE, or all with -A"
 	case !o.FromMirror() && o.Class == "":
 		return "name the source: a BackupMirror with --mirror, or the bucket of a BackupClass with --class"
-	case o.Full && !o.FromMirror():
-		return "--full needs --mirror, because tenants can write a class's bucket and forge what is in it"
 	case o.Full && o.ShowSecrets:
 		return "--full prints no manifests: to review them, use --dry-run --show-secrets without --full"
 	case len(o.Include) > 0 && !recoversPlatform:
 		return "--include needs -A and --full"
-	case o.Apply && !o.FromMirror():
-		return "--apply needs --mirror. Tenants can write a class's bucket and forge the specs in it: " +
-			"leave out --apply, review the printed manifests, and apply them yourself"
 	case o.Backup != "" && o.AllNamespaces:
 		return "--backup names a Backup of one tenant: use it with -n, or write --state NAMESPACE/NAME=backup/BACKUP"
 	case len(o.Exclude) > 0 && !o.AllNamespaces:
@@ -200,6 +203,23 @@ func (o *Options) UsageProblem(namespace string) string {
 		return "--timeout must be a positive duration, such as 15m"
 	}
 	return o.exclusionProblem()
+}
+
+// SourceProblem returns why the flags do not fit the source, or "". FromPrivateStore must be set.
+func (o *Options) SourceProblem() string {
+	switch {
+	case o.FromMirror() || !o.CreatesControlPlanes():
+		return ""
+	case o.FromPrivateStore && len(o.Identities) > 0:
+		return "--identity opens recovery documents from before the store became private, which tenants could forge. " +
+			"The store's own identity is in its Secret: leave out --identity, or else --full and --apply"
+	case o.FromPrivateStore:
+		return ""
+	case o.Full:
+		return "--full needs --mirror or a private store, because tenants can write this class's bucket and forge what is in it"
+	}
+	return "--apply needs --mirror or a private store. Tenants can write this class's bucket and forge the specs in it: " +
+		"leave out --apply, review the printed manifests, and apply them yourself"
 }
 
 func (o *Options) exclusionProblem() string {

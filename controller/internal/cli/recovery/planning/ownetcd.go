@@ -148,12 +148,13 @@ func (o *Options) checkRebuild(t *EtcdPlan) error {
 	case t.Action != Restore:
 		return nil
 	case !t.NamespaceExists && !o.Full:
-		return errors.New("its namespace is missing: create its Tenant, but not the application, or use --full with a mirror")
+		return errors.New("its namespace is missing: create its Tenant, but not the application, " +
+			"or use --full with a mirror or a private store")
 	}
 
 	if len(t.storedHome().Secrets) == 0 {
-		t.Warnf("the source lacks the Talos Secrets and the worker pools of application %s, which only a mirror has. "+
-			"It gets new Secrets: create its missing pools yourself", t.Application())
+		t.Warnf("the source lacks the Talos Secrets and the worker pools of application %s, "+
+			"which only a mirror or a private store has. It gets new Secrets: create its missing pools yourself", t.Application())
 	}
 	// A missing Secret can be created only once its namespace exists.
 	if obstacle := o.CreationObstacle(cp); obstacle != "" && t.NamespaceExists {

@@ -142,8 +142,12 @@ func (p *Planner) warnOfUnknownNames(etcds []*EtcdPlan) {
 	}
 }
 
-// SourceTrusted reports whether tenants are unable to write the source.
+// SourceTrusted reports whether tenants were unable to write the recovery documents that are read.
 func (p *Planner) SourceTrusted() bool {
+	if p.FromPrivateStore {
+		// Only --identity opens the documents from before the store became private.
+		return len(p.Identities) == 0
+	}
 	return p.FromMirror() && !p.MirrorInClassBucket
 }
 

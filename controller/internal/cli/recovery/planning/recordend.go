@@ -29,7 +29,7 @@ func (o *Options) compareRecordEnds(etcds []*EtcdPlan, newest time.Time) {
 		if needsNaming && newest.After(t.overdueAt()) {
 			t.Answers.addFlag(t.Name, BringBack, "include", t.Name.String())
 			t.Answers.addFlag(t.Name, LeaveOut, "exclude", t.Name.String())
-			question := fmt.Sprintf("it may be a former tenant's, because its record ends %s before the mirror's newest",
+			question := fmt.Sprintf("it may be a former tenant's, because its record ends %s before the source's newest",
 				terminal.Duration(newest.Sub(t.RecordEnd)))
 			t.Questions = append(t.Questions, question)
 			continue

@@ -133,7 +133,7 @@ func (p *Planner) listAncestors(ctx context.Context, hasOwnEtcd bool) ([]*import
 		switch {
 		case err == nil:
 			snapshots = append(snapshots, ofAncestor...)
-		case !p.FromMirror():
+		case !p.ReadsAllTenants():
 			// The credentials may be limited to the selected namespace.
 		case hasOwnEtcd:
 			p.out.Notef("warning: the copies of namespace %s were not searched: %s\n", ancestor, command.Explain(err))

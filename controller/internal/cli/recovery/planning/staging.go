@@ -58,6 +58,12 @@ func (p *Planner) observeCredentials(ctx context.Context, t *EtcdPlan) error {
 	if t.Resumed() {
 		return nil
 	}
+	if t.Snapshot.Object().Private {
+		namespace := &corev1.Namespace{}
+		exists, err := p.GetIfExists(ctx, client.ObjectKey{Name: t.Name.Namespace}, namespace)
+		t.InheritsFolder = exists && t.Snapshot.IsForeignTo(namespace)
+		return err
+	}
 	name := client.ObjectKey{Namespace: t.Name.Namespace, Name: t.Snapshot.Object().CredentialsSecretName}
 	hasOwnKey := p.HasKeyPerOwner(name.Name)
 	if !p.needsStagingSecret(t) && !hasOwnKey && p.Credentials == "" {
@@ -128,7 +134,7 @@ func (o *Options) needsStagingSecret(t *EtcdPlan) bool {
 
 // checkCredentials checks that the restore will have the S3 credentials to stage its snapshot.
 func (o *Options) checkCredentials(t *EtcdPlan) error {
-	if t.Resumed() {
+	if t.Resumed() || t.Snapshot.Object().Private {
 		return nil
 	}
 	if t.ownKeyErr != nil {

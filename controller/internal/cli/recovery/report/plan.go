@@ -141,6 +141,10 @@ func (r *Report) plannedChanges() notes {
 			changes.add(t.Name.Namespace, "release the S3 key of the earlier namespace of that name to this one, "+
 				"whose tenant can then read the earlier snapshots")
 		}
+		if t.InheritsFolder {
+			changes.add(t.Name.Namespace, "give this namespace the folder of the earlier one of that name, "+
+				"so that its tenant can restore the earlier snapshots")
+		}
 		if t.Installer.Description != "" {
 			changes.add(t.Name, t.Installer.Description)
 		}
@@ -216,6 +220,9 @@ func (r *Report) printConsequences() {
 
 	switch {
 	case !r.Full:
+	case r.Rehearse && !r.FromMirror():
+		r.Notef("This rehearsal creates no Plan.\n")
+	case !r.FromMirror():
 	case r.Rehearse:
 		r.Notef("This rehearsal creates no Plan, and does not change the mirror.\n")
 	case r.TakesOverMirror:

@@ -59,8 +59,10 @@ func (r Reader) readDocuments(ctx context.Context, s *State) error {
 
 	// Sealed means that a snapshot has a recovery document. Identities are the private keys that decrypt such a
 	// document.
-	encrypted := s.Snapshot.Sealed || docs.nearest.Sealed
-	if encrypted && len(r.Identities) == 0 {
+	lacksKey := func(snapshot *importer.Item) bool {
+		return snapshot.Sealed && !r.Source.CanOpen(snapshot, r.Identities)
+	}
+	if lacksKey(s.Snapshot) || lacksKey(docs.nearest) {
 		s.Warnf("its keys, specs and values are encrypted, and are not restored without --identity")
 	}
 
@@ -134,7 +136,7 @@ func (r Reader) documentOf(
 	if cached, found := docs.cache[snapshot]; found {
 		return cached, nil
 	}
-	if !snapshot.Sealed || len(r.Identities) == 0 {
+	if !r.Source.CanOpen(snapshot, r.Identities) {
 		return sealing.Secrets{}, nil
 	}
 
