@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 )
@@ -33,6 +34,12 @@ type checker struct {
 	controller func() (*appsv1.Deployment, error)
 	// impersonate is needed for the dry runs of checkRestores.
 	impersonate impersonator
+	// namespace is the one that is checked. It is empty for all.
+	namespace string
+	// stores opens private stores as the flags say.
+	stores importer.Source
+	// entries are those of the BackupClasses for etcds, by the class's name. checkStore sets them.
+	entries map[string]classEntry
 }
 
 // newChecker returns a checker for the etcds of a namespace, or of all namespaces if namespace is empty.
@@ -57,6 +64,7 @@ func newChecker(ctx context.Context, c client.Client, source fleet.Source, names
 		now:        source.Now,
 		allEtcds:   sync.OnceValues(loadEtcds),
 		omitted:    omitted,
+		namespace:  namespace,
 		controller: sync.OnceValues(findController),
 	}
 }
@@ -89,6 +97,7 @@ func (c *checker) run(ctx context.Context) []result {
 		{name: "RBAC", run: c.checkRBAC},
 		{name: "Network", run: c.checkNetwork},
 		{name: "Store", run: c.checkStore},
+		{name: "PrivateStore", run: c.checkPrivateStores},
 		{name: "StoreCA", run: c.checkStoreCA},
 		{name: "ControlPlaneKeys", run: c.checkControlPlaneKeys},
 		{name: "DataStores", run: c.checkDataStores},

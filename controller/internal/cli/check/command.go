@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
@@ -38,6 +39,9 @@ credentials and the controller's last read of it, because it is often reachable 
 have changed in the last 10 minutes, the command annotates the etcd's newest Backup, so that the controller reads it again at once.
 Nothing else is changed.
 
+The row PrivateStore contacts a private store with its Secret. It fails if the Secret's identities do not decrypt the Backups, or if a
+key in a tenant's namespace opens the store. Without -n, it lists the folders that belong to no etcd and no Backup. It deletes nothing.
+
 The row Restores runs those checks of a restore that need no snapshot. It creates Pods in server-side dry runs as the
 controller's ServiceAccount, so it needs the permission to impersonate that account.
 
@@ -48,6 +52,7 @@ func Command(env *command.Env) *cobra.Command {
 	var (
 		allNamespaces bool
 		output        command.Output
+		stores        importer.Source
 	)
 	cmd := &cobra.Command{
 		Use:   "check",
@@ -58,17 +63,21 @@ func Command(env *command.Env) *cobra.Command {
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return runCheck(cmd.Context(), env, allNamespaces, output)
+			if err := stores.Load(); err != nil {
+				return command.Errorf(command.ExitUsage, "%w", err)
+			}
+			return runCheck(cmd.Context(), env, allNamespaces, output, stores)
 		},
 	}
 
 	cmd.Flags().BoolVarP(&allNamespaces, "all-namespaces", "A", false,
 		"Check the etcds of all namespaces, and never only your own")
 	command.AddOutputFlag(cmd, &output)
+	addStoreFlags(cmd, &stores)
 	return cmd
 }
 
-func runCheck(ctx context.Context, env *command.Env, allNamespaces bool, output command.Output) error {
+func runCheck(ctx context.Context, env *command.Env, allNamespaces bool, output command.Output, stores importer.Source) error {
 	env.LimitRequests(requestTimeout)
 	c, ownNamespace, err := env.Connect()
 	if err != nil {
@@ -97,6 +106,7 @@ func runCheck(ctx context.Context, env *command.Env, allNamespaces bool, output 
 
 	checks := newChecker(ctx, c, source, namespace)
 	checks.impersonate = newImpersonator(env, c)
+	checks.stores = stores
 	results := checks.run(ctx)
 	if ctx.Err() != nil {
 		return ctx.Err()

@@ -177,7 +177,9 @@ func (c *restoreChecks) run(ctx context.Context, r *result, e *fleet.Etcd) error
 
 	hasQuorum := e.ReadyMembers > e.Replicas/2
 	outcomes := slices.AppendSeq([]error{releaseErr}, checks.Obstacles(ctx, recreation))
-	outcomes = append(outcomes, c.checkDownloadPod(ctx, r, cluster, hasQuorum))
+	if !snapshotOf(newest).Private {
+		outcomes = append(outcomes, c.checkDownloadPod(ctx, r, cluster, hasQuorum))
+	}
 
 	replaceErr := reportRefusals(r, e, "Replace", outcomes...)
 	liveErr := reportRefusals(r, e, "Live", c.checkScaleDowns(ctx, checks.For(cluster.Annotations), e)...)
@@ -239,6 +241,7 @@ func (c *restoreChecks) newestBackupOf(ctx context.Context, e *fleet.Etcd) *rest
 	if err != nil {
 		return nil
 	}
+	object.Private = object.Encrypted() // No key is read for a dry run, so the Backup's claim is enough.
 	return &restorableBackup{Backup: backup, object: object}
 }
 
@@ -264,7 +267,8 @@ func snapshotOf(backup *restorableBackup) backupstrategy.S3Object {
 
 // checkSafetySnapshot tries the EtcdSnapshot and the Backup that a restore of the given Backup would create.
 func checkSafetySnapshot(ctx context.Context, checks *preflight.Checks, restored *restorableBackup) error {
-	if restored == nil {
+	// The controller takes a snapshot for a private store without the operator.
+	if restored == nil || restored.object.Private {
 		return nil
 	}
 	job := &backupsv1alpha1.RestoreJob{

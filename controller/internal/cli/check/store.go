@@ -73,6 +73,7 @@ func (c *checker) checkStore(ctx context.Context, r *result) error {
 	if err != nil {
 		return err
 	}
+	c.entries = entries
 	etcds, err := c.etcds()
 	if err != nil {
 		return err
@@ -81,7 +82,7 @@ func (c *checker) checkStore(ctx context.Context, r *result) error {
 	secrets := sets.New[client.ObjectKey]()
 	secretsOf := map[*fleet.Etcd][]client.ObjectKey{}
 	for _, e := range etcds {
-		secretsOf[e] = checkDestinations(r, e, entries)
+		secretsOf[e] = c.checkDestinations(r, e)
 		secrets.Insert(secretsOf[e]...)
 	}
 	changed, credentialsErr := c.checkCredentials(ctx, r, secrets.UnsortedList())
@@ -207,29 +208,36 @@ func checkStrategy(
 
 // checkDestinations checks that each Plan of an etcd has a destination. It returns the Secrets with the credentials for
 // those destinations.
-func checkDestinations(r *result, e *fleet.Etcd, entries map[string]classEntry) []client.ObjectKey {
+func (c *checker) checkDestinations(r *result, e *fleet.Etcd) []client.ObjectKey {
 	var secrets []client.ObjectKey
 	for _, plan := range e.Plans {
-		entry, found := entries[plan.Class]
+		entry, found := c.entries[plan.Class]
 		if !found {
 			r.failf("Plan %s/%s: BackupClass %q does not exist or has no entry for kind Etcd. "+
 				"Create it, or correct backupClassName.", e.Namespace, plan.NameToEdit, plan.Class)
 			continue
 		}
 		// checkClasses has reported the missing or invalid strategy.
-		if entry.strategy == nil {
+		class, isValid := entry.destinations()
+		if !isValid {
 			continue
 		}
 
 		// The strategy's template is rendered with the etcd's name and namespace, but without its chart values.
-		var noChartValues map[string]any
-		application := backupstrategy.Application(command.Application(e.Name), e.Namespace, noChartValues)
-		destination, err := backupstrategy.Render(entry.strategy.Spec.Template, application, entry.parameters)
+		destination, err := class.For(e.Namespace, e.Name)
 		if err != nil {
 			r.failf("Plan %s/%s: %s. Correct strategy %s.", e.Namespace, plan.NameToEdit, err, entry.strategy.Name)
 			continue
 		}
-		secrets = append(secrets, client.ObjectKey{Namespace: e.Namespace, Name: destination.CredentialsSecretName})
+		secret := client.ObjectKey{Namespace: e.Namespace, Name: destination.CredentialsSecretName}
+		if destination.Private {
+			controller, _ := c.controller() // The check Controller reports the error.
+			if controller == nil {
+				continue
+			}
+			secret.Namespace = controller.Namespace
+		}
+		secrets = append(secrets, secret)
 	}
 	return secrets
 }

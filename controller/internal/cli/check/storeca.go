@@ -33,6 +33,11 @@ func (c *checker) checkStoreCA(ctx context.Context, r *result) error {
 		return err
 	}
 
+	if etcds, err := c.etcds(); err == nil && c.usesOnlyPrivateStores(etcds) {
+		r.Summary = "the controller has a valid CA for the store"
+		return nil
+	}
+
 	err := c.tryMountingCABundle(ctx, controller.Namespace)
 	if storeca.CannotMount(err) {
 		r.failf("Backups and Replace restores with a private CA are refused: %s.", err)
