@@ -88,6 +88,14 @@ dedicatedCredentials:
   - data.AWS_ACCESS_KEY_ID
   - data.AWS_SECRET_ACCESS_KEY
 
+# The claims on which a restore stages its snapshots, and their volumes.
+temporaryClaim:
+  - metadata.ownerReferences
+  - metadata.labels.apps.cozystack.io/application.*
+  - metadata.labels.internal.cozystack.io/*
+temporaryVolume:
+  - spec.persistentVolumeReclaimPolicy
+
 # The writer's only target.
 changeLogHead:
   - metadata.labels.*

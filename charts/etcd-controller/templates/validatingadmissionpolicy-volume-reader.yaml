@@ -1,8 +1,8 @@
 {{- /*
-The controller may create only two Pods: the one that reads a member's volume for a quorum recovery, and the one that checks a download
-before a restore. It may delete only such Pods, members and API servers. It creates none until this policy has rejected a dry run.
-It may create claims and Services only in dry runs. The permissions are in this file, so that they are never rendered
-without the policy.
+The controller may create only three Pods: the one that reads a member's volume for a quorum recovery, the one that checks a download
+before a restore, and the one that fills a restore's temporary claims. It may delete only such Pods, members and API servers. It creates none
+until this policy has rejected a dry run. It may create and delete those temporary claims, and create other claims and Services only in
+dry runs. The permissions are in this file, so that they are never rendered without the policy.
 */ -}}
 {{- include "etcd-controller.normalize" . -}}
 {{- $name := include "etcd-controller.name" . -}}
@@ -19,8 +19,8 @@ spec:
   failurePolicy: Fail
   matchConstraints:
     resourceRules:
-      - {apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [CREATE, DELETE]}
-      - {apiGroups: [""], apiVersions: [v1], resources: [persistentvolumeclaims, services], operations: [CREATE]}
+      - {apiGroups: [""], apiVersions: [v1], resources: [pods, persistentvolumeclaims], operations: [CREATE, DELETE]}
+      - {apiGroups: [""], apiVersions: [v1], resources: [services], operations: [CREATE]}
   matchConditions:
     - name: by-the-controller
       expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ $name }}'
@@ -29,11 +29,19 @@ spec:
       expression: >-
         !(request.operation == 'CREATE' && request.?dryRun.orValue(false)
         && (request.resource.resource != 'pods' || object.metadata.?generateName.orValue('') in ['cozy-etcd-ca-check-', 'cozy-etcd-dry-run-']))
+    # A temporary claim starts empty: it cannot select a volume or copy one.
+    - name: not-a-temporary-claim
+      expression: >-
+        !(request.resource.resource == 'persistentvolumeclaims' && (request.operation == 'DELETE'
+        ? oldObject.metadata.name.startsWith('cozy-etcd-restore-') && oldObject.metadata.?labels[?'cozy-etcd.io/staging-claim'].hasValue()
+        : object.metadata.name.startsWith('cozy-etcd-restore-') && object.metadata.?labels[?'cozy-etcd.io/staging-claim'].hasValue()
+        && !has(object.spec.volumeName) && !has(object.spec.selector) && !has(object.spec.dataSource) && !has(object.spec.dataSourceRef)))
   variables:
     - {name: deletes, expression: request.operation == 'DELETE'}
     - {name: labels, expression: "object.metadata.?labels.orValue({})"}
     - {name: createsCheck, expression: "!variables.deletes && 'cozy-etcd.io/download-check' in variables.labels"}
-    - {name: createsReader, expression: "!variables.deletes && !variables.createsCheck"}
+    - {name: createsWriter, expression: "!variables.deletes && 'cozy-etcd.io/staging-claim' in variables.labels"}
+    - {name: createsReader, expression: "!variables.deletes && !variables.createsCheck && !variables.createsWriter"}
     - {name: image, expression: {{ include "etcd-controller.image" . | toJson | toJson }}}
     - {name: images, expression: {{ $images | toJson | toJson }}}
     - {name: spec, expression: dyn(object).spec}
@@ -47,9 +55,10 @@ spec:
     # The API server reports the first validation that fails, so the others need to handle only Pods.
     - expression: request.resource.resource == 'pods'
       reason: Forbidden
-      message: the controller may create claims and Services only in dry runs
+      message: the controller may create claims and Services only in dry runs, and create or delete no claim but a restore's temporary one
     - expression: >-
-        !variables.deletes || ['cozy-etcd.io/volume-reader', 'etcd-operator.cozystack.io/cluster'].exists(l, l in oldObject.metadata.?labels.orValue({}))
+        !variables.deletes || ['cozy-etcd.io/volume-reader', 'cozy-etcd.io/staging-claim', 'etcd-operator.cozystack.io/cluster']
+        .exists(l, l in oldObject.metadata.?labels.orValue({}))
         || variables.isAPIServer
       reason: Forbidden
       message: the controller may delete only the Pods of etcd clusters, Kamaji control planes and volume readers
@@ -81,6 +90,25 @@ spec:
         ? m.mountPath == '/run/reader' : m.mountPath == '/var/lib/etcd' && m.?readOnly.orValue(false)))
       reason: Forbidden
       message: the Pod may mount only an empty directory and, read-only, the volume of a member
+    - expression: >-
+        !variables.createsWriter || !variables.labels.exists(l, l.startsWith('etcd-operator.cozystack.io/'))
+        && size(variables.containers) == 2 && size(variables.spec.containers) == 1
+        && variables.containers[0].args == ['receive-snapshot', '--key-file=/run/reader/key', '--public-key-file=/dev/termination-log']
+        && size(variables.containers[1].args) == 5
+        && ['receive-snapshot', '--key-file=/run/reader/key', '--listen=:2379', '--dir=/staging/0']
+        == [0, 1, 2, 3].map(i, variables.containers[1].args[i])
+        && variables.containers[1].args[4].matches('^--client-key=[0-9a-f]{64}$')
+        && variables.containers.all(c, !has(c.command) && !has(c.env) && !has(c.envFrom) && !has(c.lifecycle) && !has(c.ports)
+        && !has(c.startupProbe) && !has(c.readinessProbe) && !has(c.livenessProbe))
+      reason: Forbidden
+      message: the Pod may run only the command receive-snapshot, without variables, hooks, probes, ports or labels of the etcd-operator
+    - expression: >-
+        !variables.createsWriter || variables.spec.?volumes.orValue([]).all(v, has(v.emptyDir)
+        || v.?persistentVolumeClaim.?claimName.orValue('').startsWith('cozy-etcd-restore-'))
+        && variables.containers.all(c, !has(c.volumeDevices)
+        && c.?volumeMounts.orValue([]).all(m, m.mountPath in ['/run/reader', '/staging/0', '/staging/1']))
+      reason: Forbidden
+      message: the Pod may mount only an empty directory and the temporary claims of a restore
     - expression: >-
         !variables.createsCheck || 'etcd-operator.cozystack.io/cluster' in variables.labels
         && !variables.labels.exists(l, l.startsWith('etcd-operator.cozystack.io/') && l != 'etcd-operator.cozystack.io/cluster')
@@ -136,7 +164,7 @@ spec:
         && variables.spec.restartPolicy == 'Never' && variables.spec.?activeDeadlineSeconds.orValue(3601) <= 3600
         && variables.spec.securityContext.?runAsNonRoot.orValue(false)
         && variables.spec.securityContext.?seccompProfile.?type.orValue('') == 'RuntimeDefault'
-        && !has(variables.spec.securityContext.fsGroup) && !has(variables.spec.securityContext.sysctls)
+        && (variables.createsWriter || !has(variables.spec.securityContext.fsGroup)) && !has(variables.spec.securityContext.sysctls)
         && !has(variables.spec.securityContext.appArmorProfile) && !variables.spec.securityContext.?seLinuxOptions.?type.hasValue()
         && variables.containers.all(c, !c.?securityContext.?allowPrivilegeEscalation.orValue(true)
         && c.securityContext.?capabilities.?drop.orValue([]) == ['ALL'] && !has(c.securityContext.capabilities.add)
@@ -163,6 +191,7 @@ metadata:
     {{- include "etcd-controller.labels" . | nindent 4 }}
 rules:
   - {apiGroups: [""], resources: [pods, persistentvolumeclaims, services], verbs: [create]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [delete]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

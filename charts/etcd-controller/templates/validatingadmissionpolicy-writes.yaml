@@ -95,6 +95,10 @@ spec:
     # A volume shows only its claim's name. A retained volume may have lost its claim.
     - name: mayBeMemberVolume
       expression: oldObject.spec.?claimRef.?name.orValue('').startsWith('data-') || 'cozy-etcd.io/kept-by' in variables.labels
+    - name: isTemporaryClaim
+      expression: variables.name.startsWith('cozy-etcd-restore-') && 'cozy-etcd.io/staging-claim' in variables.labels
+    - name: isTemporaryVolume
+      expression: oldObject.spec.?claimRef.?name.orValue('').startsWith('cozy-etcd-restore-')
     # An API server's Pod has one owner: the Deployment that is named after its control plane, or the ReplicaSet of its template.
     - {name: controlPlane, expression: "string(variables.labels[?'kamaji.clastix.io/name'].orValue(''))"}
     - name: apiServerOwners
@@ -130,6 +134,8 @@ spec:
         : variables.resource == 'kuberneteses' ? (variables.isRebuilding ? 'anyField' : 'foreign')
         : variables.resource == 'jobs' ? (variables.isWorkerJob || variables.isTalosJob ? 'anyField' : 'foreign')
         : variables.resource == 'rolebindings' ? (variables.isOurBinding ? 'anyField' : 'foreign')
+        : variables.resource == 'persistentvolumeclaims' && variables.isTemporaryClaim ? 'temporaryClaim'
+        : variables.resource == 'persistentvolumes' && variables.isTemporaryVolume ? 'temporaryVolume'
         : variables.resource == 'persistentvolumeclaims' && !variables.isMemberClaim ? 'foreign'
         : variables.resource == 'persistentvolumes' && !variables.mayBeMemberVolume ? 'foreign'
         : variables.resource == 'pods' && !variables.wasAPIServer ? 'foreign'

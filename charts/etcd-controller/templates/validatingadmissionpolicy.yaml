@@ -24,11 +24,12 @@ spec:
       expression: has(namespaceObject.metadata.annotations) && variables.annotation in namespaceObject.metadata.annotations
     - name: jobAndSource
       expression: namespaceObject.metadata.annotations[variables.annotation].split(' ', 2)
+    - name: from
+      expression: object.spec.?bootstrap.?restore.?source.orValue({})
     - name: source
       expression: >-
-        has(object.spec.bootstrap) && has(object.spec.bootstrap.restore) && has(object.spec.bootstrap.restore.source)
-        && has(object.spec.bootstrap.restore.source.s3)
-        ? [object.spec.bootstrap.restore.source.s3.endpoint, object.spec.bootstrap.restore.source.s3.bucket, object.spec.bootstrap.restore.source.s3.key].join('/')
+        has(variables.from.s3) ? [variables.from.s3.endpoint, variables.from.s3.bucket, variables.from.s3.key].join('/')
+        : has(variables.from.pvc) ? 'pvc:' + variables.from.pvc.claimName + '/' + variables.from.pvc.?subPath.orValue('')
         : ''
   validations:
     - expression: "!variables.fenced || size(variables.jobAndSource) == 2 && variables.source == variables.jobAndSource[1]"

@@ -38,7 +38,7 @@ var otherNames = []string{
 	"restore", "restore-succeeded", "restored", "restored-by", "restored-at", "after-restore-of",
 	"restored-lineage", "restorejob", "revalidate", "revision", "rotated-by", "run-as-uid", "safety-for", "scheduled",
 	"strategy", "successor", "suspended-by", "tenant-chart", "under-way", "uninstall", "uninstall-since", "unreadable",
-	"allow-etcd-args", "awaits-ready",
+	"allow-etcd-args", "awaits-ready", "staging-claim",
 	"verification-attempts", "volume-reader", "pod-missing", "wrapper", "overridden", "requester", "requester-uid",
 	"source-namespace", "source-proof", "source-uid", "automatic", "worker", "restore-result", "restorable-minors",
 	"created-by", "probe", "generated-job", "test-restore-pending", "restore-secret", "removable", "only-prefix",

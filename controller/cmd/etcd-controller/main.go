@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/workerjobs"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/stagingclaim"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version"
 )
@@ -39,6 +40,8 @@ func run() error {
 			return runImport(args)
 		case volumereader.Command:
 			return volumereader.Run(ctrl.SetupSignalHandler(), args)
+		case stagingclaim.Command:
+			return stagingclaim.Run(ctrl.SetupSignalHandler(), args)
 		case downloadcheck.Command:
 			return downloadcheck.Run(ctrl.SetupSignalHandler(), args)
 		case workerjobs.Command:

@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/stagingclaim"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumes"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -42,6 +43,8 @@ func (w *wiring) restoreTools() restorejob.Tools {
 		Sources:            w.sources.WithControlPlanes(),
 		Artifacts:          w.verifier,
 		ControlPlaneStore:  w.verifier,
+		Transfer:           w.verifier.Transfer,
+		Claims:             w.stagingClaims(),
 		ChangeLogs:         w.verifier,
 		StartWorker:        w.verifier.Workers.StartEarly,
 		Background:         background,
@@ -70,6 +73,18 @@ func (w *wiring) downloadChecker() *downloadcheck.Checker {
 		Image:          os.Getenv("DOWNLOAD_CHECK_IMAGE"),
 		PullSecrets:    strings.Fields(os.Getenv("READER_PULL_SECRETS")),
 		OperatorImages: w.operator.Images,
+	}
+}
+
+// stagingClaims returns the manager of temporary claims. Their Pods have the same image as volume readers.
+func (w *wiring) stagingClaims() *stagingclaim.Claims {
+	return &stagingclaim.Claims{
+		Client:      w.Client,
+		Reader:      w.Uncached,
+		Image:       os.Getenv("READER_IMAGE"),
+		PullSecrets: strings.Fields(os.Getenv("READER_PULL_SECRETS")),
+		Resolve:     w.resolve,
+		Now:         time.Now,
 	}
 }
 

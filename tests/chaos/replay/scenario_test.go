@@ -320,6 +320,9 @@ func (s *session) startsFromBackup(_, _ string) bool {
 	cluster, err := s.tenant.Cluster(context.Background())
 	b := cluster.Spec.Bootstrap
 	restores := err == nil && b != nil && b.Restore != nil
+	if restores && b.Restore.Source.PVC != nil {
+		return !strings.HasSuffix(b.Restore.Source.PVC.ClaimName, "-rollback")
+	}
 	return restores && !strings.Contains(b.Restore.Source.S3.Key, "/r-")
 }
 

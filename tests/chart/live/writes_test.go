@@ -101,7 +101,7 @@ func TestTheControllerWritesOnlyWhatItNeedsTo(t *testing.T) {
 			}
 			for i, w := range sequence.Writes {
 				policy := writesPolicy
-				if sequence.Object.GetKind() == "Pod" && w.Patch == nil {
+				if kind := sequence.Object.GetKind(); (kind == "Pod" || kind == "PersistentVolumeClaim") && w.Patch == nil {
 					policy = podPolicy
 				}
 				err := w.send(t.Context(), clients[cmp.Or(w.By, "controller")], sequence.Object.DeepCopy())

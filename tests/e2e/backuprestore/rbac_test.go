@@ -41,7 +41,7 @@ func TestLeastPrivilege(t *testing.T) {
 		{"list", "kamaji.clastix.io", "tenantcontrolplanes", "", true},
 		{"patch", "kamaji.clastix.io", "tenantcontrolplanes", "tenant-x", true}, // to scale one to zero during a restore
 		{"patch", "apps", "deployments", "tenant-x", false},
-		{"delete", "", "persistentvolumeclaims", "tenant-x", false},
+		{"delete", "", "persistentvolumeclaims", "tenant-x", true}, // only a restore's temporary ones, as a policy ensures
 		{"patch", "", "persistentvolumes", "", true},
 		{"delete", "", "persistentvolumes", "", false},
 		{"delete", "etcd-operator.cozystack.io", "etcdclusters", "tenant-x", true},

@@ -87,11 +87,11 @@ func memberPod(m *etcdv1alpha2.EtcdMember, formed bool) *corev1.Pod {
 		pod.Spec.Volumes = append(pod.Spec.Volumes, secretVolume("tls-peer", ref.Name))
 		mounts = append(mounts, corev1.VolumeMount{Name: "tls-peer", MountPath: peerTLSPath, ReadOnly: true})
 	}
-	if m.Spec.Restore != nil && m.Spec.Restore.Source.S3 != nil {
+	if m.Spec.Restore != nil {
 		tools := corev1.Volume{Name: toolsVolume, EmptyDir: &corev1.EmptyDirVolumeSource{}}
 		pod.Spec.Volumes = append(pod.Spec.Volumes, tools)
 		pod.Spec.InitContainers = []corev1.Container{installToolsContainer(), restoreContainer(m, mounts[0])}
-		addStoreTrust(&pod.Spec, &pod.Spec.InitContainers[1], m.Spec.Restore.Source.S3)
+		addRestoreSource(&pod.Spec, &pod.Spec.InitContainers[1], m.Spec.Restore.Source)
 	}
 	pod.Spec.Containers = []corev1.Container{{
 		Name:            etcdContainer,
@@ -221,7 +221,7 @@ func installToolsContainer() corev1.Container {
 }
 
 // restoreContainer runs in etcd's image, to use its etcdutl. It is part of every Pod of a restored seed, so recreating
-// that Pod needs the credentials Secret.
+// that Pod needs the credentials Secret, or the claim with the snapshot.
 func restoreContainer(m *etcdv1alpha2.EtcdMember, data corev1.VolumeMount) corev1.Container {
 	env := []corev1.EnvVar{
 		{Name: "ETCD_DATA_DIR", Value: dataPath},
@@ -235,10 +235,27 @@ func restoreContainer(m *etcdv1alpha2.EtcdMember, data corev1.VolumeMount) corev
 		Image:           etcdImage(m),
 		ImagePullPolicy: corev1.PullIfNotPresent,
 		Command:         []string{toolsPath + "/manager", "restore-agent"},
-		Env:             append(env, s3Env(m.Spec.Restore.Source.S3)...),
+		Env:             env,
 		VolumeMounts:    []corev1.VolumeMount{data, {Name: toolsVolume, MountPath: toolsPath, ReadOnly: true}},
 		Resources:       corev1.ResourceRequirements{Requests: restoreRequests},
 	}
+}
+
+// addRestoreSource gives the restore container its snapshot. A claim is mounted read-only.
+func addRestoreSource(pod *corev1.PodSpec, agent *corev1.Container, source etcdv1alpha2.SnapshotLocation) {
+	if source.S3 != nil {
+		agent.Env = append(agent.Env, s3Env(source.S3)...)
+		addStoreTrust(pod, agent, source.S3)
+		return
+	}
+	const volume, path = "restore-src", "/restore/src"
+	agent.Env = append(agent.Env,
+		corev1.EnvVar{Name: "SNAPSHOT_DEST_KIND", Value: "pvc"},
+		corev1.EnvVar{Name: "PVC_MOUNT_PATH", Value: path},
+		corev1.EnvVar{Name: "PVC_SUBPATH", Value: source.PVC.SubPath})
+	claim := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: source.PVC.ClaimName, ReadOnly: true}
+	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: volume, PersistentVolumeClaim: claim})
+	agent.VolumeMounts = append(agent.VolumeMounts, corev1.VolumeMount{Name: volume, MountPath: path, ReadOnly: true})
 }
 
 // restoreRequests are set without limits, whatever the cluster specifies, so a ResourceQuota on limits rejects the Pod.

@@ -32,3 +32,21 @@ func ClusterOf(u *unstructured.Unstructured) (*EtcdCluster, error) {
 	}
 	return c, nil
 }
+
+// claimScheme begins the key of a snapshot on a claim.
+const claimScheme = "pvc:"
+
+// Key identifies a snapshot on a claim, as its key identifies one in S3.
+func (l PVCLocation) Key() string { return claimScheme + l.ClaimName + "/" + l.SubPath }
+
+// BootstrapKey returns the key of the snapshot from which an EtcdCluster starts, in S3 or on a claim, or "".
+func BootstrapKey(u *unstructured.Unstructured) string {
+	field := func(location, name string) string {
+		value, _, _ := unstructured.NestedString(u.Object, "spec", "bootstrap", "restore", "source", location, name)
+		return value
+	}
+	if claim := field("pvc", "claimName"); claim != "" {
+		return PVCLocation{ClaimName: claim, SubPath: field("pvc", "subPath")}.Key()
+	}
+	return field("s3", "key")
+}

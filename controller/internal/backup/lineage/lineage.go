@@ -48,7 +48,7 @@ func Stamp(cluster *unstructured.Unstructured, lineage string, revision int64) {
 		return
 	}
 
-	value := stamp{Lineage: lineage, Snapshot: bootstrapSnapshotKey(cluster), Revision: revision}
+	value := stamp{Lineage: lineage, Snapshot: etcdv1alpha2.BootstrapKey(cluster), Revision: revision}
 	raw, _ := json.Marshal(value) //nolint:errchkjson // strings and numbers always encode
 
 	annotations := cluster.GetAnnotations()
@@ -91,7 +91,7 @@ func validStamp(cluster *unstructured.Unstructured) stamp {
 		return stamp{}
 	}
 
-	valid := value.Snapshot != "" && value.Snapshot == bootstrapSnapshotKey(cluster)
+	valid := value.Snapshot != "" && value.Snapshot == etcdv1alpha2.BootstrapKey(cluster)
 	if !valid {
 		return stamp{}
 	}
@@ -139,12 +139,6 @@ func holdsDataOf(backup *backupsv1alpha1.Backup, running *unstructured.Unstructu
 func IsRestored(cluster *unstructured.Unstructured) bool {
 	_, restored, _ := unstructured.NestedFieldNoCopy(cluster.Object, "spec", "bootstrap", "restore")
 	return restored
-}
-
-// bootstrapSnapshotKey returns the key of the S3 object that a cluster bootstraps from, or "".
-func bootstrapSnapshotKey(cluster *unstructured.Unstructured) string {
-	key, _, _ := unstructured.NestedString(cluster.Object, "spec", "bootstrap", "restore", "source", "s3", "key")
-	return key
 }
 
 // RunningCluster reads the EtcdCluster of an application. It returns nil if there is none.

@@ -3,6 +3,7 @@ package verifier
 import (
 	"context"
 	"fmt"
+	"io"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
@@ -16,6 +17,36 @@ import (
 // downloads the source again. That download must have the verified sha256. owner is the RestoreJob's UID.
 func (v *Verifier) Stage(
 	ctx context.Context, restore Restore, owner string, source location.Source, verified snapshotinfo.Verified, plan snapshotinfo.StagedSnapshot,
+) (snapshotinfo.StagedSnapshot, error) {
+	return v.stage(ctx, restore, source, verified, plan, func(w *worker.Worker, _ artifact.Prepared) error {
+		primary, err := v.primaryObject(ctx, restore.Namespace, source)
+		if err != nil {
+			return err
+		}
+		// A slow object store must not block other restores, so a worker in the controller gives up its slot first.
+		w.Yield()
+		_, err = w.Do(ctx, worker.Upload{Bucket: primary.Bucket, Key: plan.Key, Owner: owner})
+		return err
+	})
+}
+
+// Send delivers a staged snapshot with this checksum. It calls write once, for the content.
+type Send = func(ctx context.Context, checksum string, write func(io.Writer) error) error
+
+// StageTo is Stage for a snapshot that is not staged in the store. Its content passes through the controller.
+func (v *Verifier) StageTo(
+	ctx context.Context, restore Restore, send Send, source location.Source, verified snapshotinfo.Verified, plan snapshotinfo.StagedSnapshot,
+) (snapshotinfo.StagedSnapshot, error) {
+	return v.stage(ctx, restore, source, verified, plan, func(w *worker.Worker, prepared artifact.Prepared) error {
+		w.Yield()
+		return send(ctx, prepared.Checksum, func(to io.Writer) error { return w.CopyStaged(ctx, to) })
+	})
+}
+
+// stage has a worker create the staged snapshot, and then calls deliver.
+func (v *Verifier) stage(
+	ctx context.Context, restore Restore, source location.Source, verified snapshotinfo.Verified, plan snapshotinfo.StagedSnapshot,
+	deliver func(*worker.Worker, artifact.Prepared) error,
 ) (snapshotinfo.StagedSnapshot, error) {
 	// With a change log, verified describes the state after the log was applied, and not the object in the store. The
 	// base's checksum and the log's hash chain then guarantee that a second download has the same result.
@@ -53,13 +84,7 @@ func (v *Verifier) Stage(
 		return plan, err
 	}
 
-	primary, err := v.primaryObject(ctx, restore.Namespace, source)
-	if err != nil {
-		return plan, err
-	}
-	// A slow object store must not block other restores, so a worker in the controller gives up its slot first.
-	w.Yield()
-	if _, err := w.Do(ctx, worker.Upload{Bucket: primary.Bucket, Key: plan.Key, Owner: owner}); err != nil {
+	if err := deliver(w, result.Prepared); err != nil {
 		return plan, err
 	}
 

@@ -30,6 +30,7 @@ func init() {
 		RunTestRestore{},
 		Prepare{},
 		Upload{},
+		readStaged{},
 		WriteCopy{},
 		Audit{},
 		CheckStore{},
@@ -55,6 +56,8 @@ type Result struct {
 	TestRestore TestRestoreResult
 	// Prepare sets Prepared.
 	Prepared artifact.Prepared
+	// readStaged sets Chunk.
+	Chunk []byte
 	// WriteCopy sets Stored.
 	Stored mirror.Stored
 	// Audit sets Finding, which is empty if no key differs.

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
@@ -272,6 +273,11 @@ func (rc *reconcileContext) mayCarry(other *opsv1alpha1.EtcdOpsRequest) bool {
 	// share a restart with a manual request. The reason is that a failed edit is retried together with the other
 	// requests of its restart.
 	if other.Labels[opsv1alpha1.LabelEdited] != rc.Request.Labels[opsv1alpha1.LabelEdited] {
+		return false
+	}
+
+	// The Restart that follows a restore is only for one member.
+	if other.Labels[backupsv1alpha1.LabelStagingClaim] != rc.Request.Labels[backupsv1alpha1.LabelStagingClaim] {
 		return false
 	}
 

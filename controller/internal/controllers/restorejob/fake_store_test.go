@@ -2,7 +2,9 @@ package restorejob
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/stretchr/testify/require"
@@ -65,6 +67,26 @@ func (f *fixture) Stage(
 	f.revisions.Store(plan.Key, plan.Revision)
 	f.stored.Store(plan.Key, true)
 	return plan, nil
+}
+
+// StageTo implements Artifacts. The fake's staged snapshot is its key.
+func (f *fixture) StageTo(
+	ctx context.Context, _ verifier.Restore, send verifier.Send, _ location.Source,
+	verified snapshotinfo.Verified, plan snapshotinfo.StagedSnapshot,
+) (snapshotinfo.StagedSnapshot, error) {
+	plan.Revision = verified.Revision + plan.Bump
+	f.revisions.Store(plan.Key, plan.Revision)
+	return plan, send(ctx, fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(plan.Key))), func(to io.Writer) error {
+		_, err := io.WriteString(to, plan.Key)
+		return err
+	})
+}
+
+// FolderForWriting implements Sources.
+func (f *fixture) FolderForWriting(
+	_ context.Context, _ string, folder backupstrategy.Destination,
+) (backupstrategy.Destination, error) {
+	return folder.OfNamespace("00000000-0000-4000-8000-000000000001"), nil
 }
 
 // liveWriter holds the runner that writes the keys of live restores.

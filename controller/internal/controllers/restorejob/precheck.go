@@ -169,7 +169,8 @@ func (p *Planner) CheckDownload(
 	ctx context.Context, owner metav1.OwnerReference, cluster *etcdv1alpha2.EtcdCluster, source location.Source,
 ) error {
 	// A skipped check needs no warning here, because the RestoreJob gives one later.
-	if p.Tools.Downloads.Skipped(cluster) != nil {
+	// With a private store, no member downloads anything.
+	if source.Private || p.Tools.Downloads.Skipped(cluster) != nil {
 		return nil
 	}
 
@@ -237,6 +238,9 @@ func (p *Planner) advanceDownloadCheck(
 func (p *Planner) CleanUpDownloadCheck(
 	ctx context.Context, namespace string, owner types.UID, source location.Source,
 ) error {
+	if source.Private {
+		return nil
+	}
 	// The Pod is deleted first, so that no Pod reports a missing object as a failed download.
 	if err := p.Tools.Downloads.Delete(ctx, namespace, owner); err != nil {
 		return err

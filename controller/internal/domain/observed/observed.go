@@ -58,7 +58,7 @@ type Cluster struct {
 	// Captured reports that the restore's checkpoint holds the cluster's current state. It is meaningful only before
 	// the deletion.
 	Captured bool
-	// SourceKey is the S3 key of the snapshot that it is bootstrapped from.
+	// SourceKey is the key of the snapshot that it is bootstrapped from.
 	SourceKey string
 	// FieldsOwned reports that its fields have the intended field managers. It is meaningful only with CreatedByJob.
 	FieldsOwned bool

@@ -30,10 +30,10 @@ type SafetySnapshot struct {
 	// Strategy and Parameters lead to Source.
 	Strategy   string            `json:"strategy,omitempty"`
 	Parameters map[string]string `json:"parameters,omitempty"`
-	// Starts counts how often the controller has begun a snapshot of one control plane, and Taken is its result.
+	// Starts counts how often the controller has begun to take the snapshot itself, and Taken is its result.
 	Starts int            `json:"starts,omitempty"`
 	Taken  *TakenSnapshot `json:"taken,omitempty"`
-	// WholeBecause says why the operator's snapshot of the whole etcd has replaced one of the control plane.
+	// WholeBecause says why a snapshot of the whole etcd has replaced one of the control plane.
 	WholeBecause string `json:"wholeBecause,omitempty"`
 	// Verified is the result of verifying Source. It is nil until verification has passed.
 	Verified *snapshotinfo.Verified `json:"proof,omitempty"`
@@ -62,7 +62,8 @@ type SafetySnapshot struct {
 	Orphan *snapshotinfo.StagedSnapshot `json:"orphan,omitempty"`
 }
 
-// TakenSnapshot is a snapshot of one control plane that was uploaded and read back.
+// TakenSnapshot is a snapshot that the controller has uploaded. Only that of one control plane was read back, so
+// Verified is empty for a whole etcd.
 type TakenSnapshot struct {
 	Verified snapshotinfo.Verified `json:"verified"`
 	// Metadata has the facts for its Backup's spec.driverMetadata.
@@ -71,6 +72,11 @@ type TakenSnapshot struct {
 
 // OfControlPlane reports whether the snapshot has only the restored control plane. It then has no EtcdSnapshot.
 func (s *SafetySnapshot) OfControlPlane() bool { return s != nil && s.Source.OnlyPrefix != "" }
+
+// TakenByController reports whether the controller takes the snapshot itself, and not the operator.
+func (s *SafetySnapshot) TakenByController() bool {
+	return s.OfControlPlane() || s != nil && s.Source.Private
+}
 
 // Wanted reports whether a safety snapshot has been or will be taken.
 func (s *SafetySnapshot) Wanted() bool { return s != nil && s.Skipped == "" }
@@ -161,6 +167,9 @@ func (cp *Checkpoint) BootstrapSource() location.Source {
 		source.Key = snapshot.staged.Key
 		source.SizeBytes = snapshot.staged.SizeBytes
 		source.Checksum = snapshot.staged.Checksum
+	}
+	if cp.StagesOnClaims() {
+		source.Key = cp.BootstrapClaim().Key()
 	}
 	return source
 }

@@ -36,8 +36,8 @@ func NewSafetyBackupRequest(
 	return backupstrategy.FromSnapshot(safetyBackupRequest(job, cp), snapshot)
 }
 
-// NewControlPlaneBackupRequest is NewSafetyBackupRequest for a snapshot of one control plane that has been taken.
-func NewControlPlaneBackupRequest(job *backupsv1alpha1.RestoreJob, cp *Checkpoint) backupstrategy.BackupRequest {
+// NewTakenBackupRequest is NewSafetyBackupRequest for a snapshot that the controller has taken.
+func NewTakenBackupRequest(job *backupsv1alpha1.RestoreJob, cp *Checkpoint) backupstrategy.BackupRequest {
 	safety := cp.Safety
 	request := safetyBackupRequest(job, cp)
 	request.Strategy = safety.Strategy

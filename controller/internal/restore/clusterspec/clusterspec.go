@@ -131,7 +131,7 @@ func RecreatedFrom(cp *checkpoint.Checkpoint, source location.Source) *unstructu
 	}
 	spec["bootstrap"] = map[string]any{
 		"restore": map[string]any{
-			"source": map[string]any{"s3": s3Location(source)},
+			"source": bootstrapLocation(cp, source),
 		},
 	}
 	// A rollback continues the lineage of the previous cluster, and a restore continues that of the Backup.
@@ -150,10 +150,14 @@ func RecreatedFrom(cp *checkpoint.Checkpoint, source location.Source) *unstructu
 	return cluster
 }
 
-// s3Location returns a source in the form of the EtcdCluster's spec.bootstrap.restore.source.s3.
-func s3Location(source location.Source) map[string]any {
+// bootstrapLocation returns the EtcdCluster's spec.bootstrap.restore.source.
+func bootstrapLocation(cp *checkpoint.Checkpoint, source location.Source) map[string]any {
+	from := etcdv1alpha2.SnapshotLocation{S3: new(source.Location())}
+	if cp.StagesOnClaims() {
+		from = etcdv1alpha2.SnapshotLocation{PVC: new(cp.BootstrapClaim())}
+	}
 	// The conversion cannot fail for an API type.
-	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(new(source.Location()))
+	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(&from)
 	return fields
 }
 
@@ -189,12 +193,11 @@ func NestedInt(object map[string]any, path ...string) (int64, bool) {
 	return n, set
 }
 
-// PendingBootstrapKey returns the S3 key of the snapshot that an EtcdCluster may still read. It returns "" once the
+// PendingBootstrapKey returns the key of the snapshot that an EtcdCluster may still read. It returns "" once the
 // cluster has a cluster ID.
 func PendingBootstrapKey(cluster *unstructured.Unstructured) string {
 	if id, _, _ := unstructured.NestedString(cluster.Object, "status", "clusterID"); id != "" {
 		return ""
 	}
-	key, _, _ := unstructured.NestedString(cluster.Object, "spec", "bootstrap", "restore", "source", "s3", "key")
-	return key
+	return etcdv1alpha2.BootstrapKey(cluster)
 }

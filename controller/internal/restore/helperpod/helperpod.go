@@ -1,5 +1,5 @@
 // Package helperpod builds, creates, finds and deletes the short-lived Pods that the controller runs in a tenant's
-// namespace: volume readers and download checks.
+// namespace: volume readers, download checks and the writers of temporary claims.
 package helperpod
 
 import (

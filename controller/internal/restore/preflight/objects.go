@@ -19,6 +19,8 @@ type Objects struct {
 	Claims []corev1.PersistentVolumeClaim
 	// Counts are the numbers of other objects, by their quota resource names.
 	Counts map[corev1.ResourceName]int64
+	// who, if set, names the objects in a message about a quota, with the verb "need".
+	who string
 }
 
 // with returns both sets of objects together. It changes neither set.

@@ -89,6 +89,9 @@ func exceededQuotaProblem(quota *corev1.ResourceQuota, added, removed, remaining
 
 // whoNeeds names the added objects in a message about a quota.
 func whoNeeds(added Objects) string {
+	if added.who != "" {
+		return added.who
+	}
 	if len(added.Pods) > 0 && hasContainer(added.Pods[0].Spec.Containers, kamaji.APIServerContainer) {
 		return "the new API server needs"
 	}

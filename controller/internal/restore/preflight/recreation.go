@@ -7,6 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -37,6 +38,8 @@ type Recreation struct {
 	// SnapshotBytes is the size of the largest snapshot that the new cluster may have to start from.
 	SnapshotBytes  int64
 	RetainsVolumes bool
+	// StagingClaims are the sizes of the temporary claims that the restore has yet to create.
+	StagingClaims []resource.Quantity
 	// ChangesSpec means that the new cluster gets other storage or TLS settings than the old one has.
 	ChangesSpec bool
 	// FenceOptional means that the controller runs with --allow-missing-fence.
@@ -52,6 +55,7 @@ var recreationChecks = []func(Recreation, context.Context, *Checks) error{
 	Recreation.checkSecrets,
 	Recreation.checkStorage,
 	Recreation.checkMembers,
+	Recreation.checkStagingClaims,
 	Recreation.checkNodes,
 	Recreation.checkServices,
 	Recreation.checkCluster,

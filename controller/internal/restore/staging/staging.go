@@ -1,5 +1,5 @@
-// Package staging cleans up staged snapshots, the copies in S3 that restored clusters start from. Each copy holds all
-// of a tenant's data, so none may remain for long.
+// Package staging cleans up staged snapshots, the copies in S3 or on claims that restored clusters start from. Each
+// copy holds all of a tenant's data, so none may remain for long.
 package staging
 
 import (
@@ -33,6 +33,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/recordkind"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/stagingclaim"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -53,6 +54,11 @@ type Artifacts interface {
 	// Stage creates and uploads the planned staged snapshot. owner is the RestoreJob's UID.
 	Stage(
 		ctx context.Context, restore verifier.Restore, owner string, source location.Source,
+		verified snapshotinfo.Verified, plan snapshotinfo.StagedSnapshot,
+	) (snapshotinfo.StagedSnapshot, error)
+	// StageTo is Stage for a snapshot that is staged on a claim.
+	StageTo(
+		ctx context.Context, restore verifier.Restore, send verifier.Send, source location.Source,
 		verified snapshotinfo.Verified, plan snapshotinfo.StagedSnapshot,
 	) (snapshotinfo.StagedSnapshot, error)
 	// CheckExists checks that a staged snapshot still exists and is readable.
@@ -88,6 +94,7 @@ type Cleaner struct {
 	Checkpoints *checkpoint.Store
 	Reader      deps.Uncached
 	Artifacts   Artifacts
+	Claims      *stagingclaim.Claims
 	// Background runs the uploads of staged snapshots.
 	Background *statemachine.Background[*checkpoint.Checkpoint]
 	// Finished reports whether a RestoreJob has ended and completed its cleanup.
@@ -100,6 +107,9 @@ type Cleaner struct {
 // upload, because the tenant's Secret may be deleted before the staged snapshot is. If the API server refuses the copy,
 // the restore continues without it.
 func (c *Cleaner) SaveCredentials(ctx context.Context, cp *checkpoint.Checkpoint) error {
+	if cp.StagesOnClaims() {
+		return nil
+	}
 	secret := &corev1.Secret{}
 	secretKey := types.NamespacedName{Namespace: cp.Job.Namespace, Name: cp.Source.CredentialsSecretName}
 	if err := c.Reader.Get(ctx, secretKey, secret); err != nil {
@@ -166,6 +176,9 @@ func (c *Cleaner) Delete(ctx context.Context, cp *checkpoint.Checkpoint, key str
 	ctx = actionlog.WithCause(ctx, fmt.Sprintf("RestoreJob %s/%s no longer needs it", cp.Job.Namespace, cp.Job.Name))
 	if isSafetySnapshot(cp, key) {
 		return c.deleteOrphanedSafety(ctx, cp)
+	}
+	if cp.IsOnClaim(key) {
+		return c.Claims.Release(ctx, client.ObjectKey{Namespace: cp.Job.Namespace, Name: cp.Application}, cp.Job.UID)
 	}
 
 	if err := c.deleteObject(ctx, cp, key); err != nil {
@@ -265,8 +278,11 @@ func LeftoverMessage(cp *checkpoint.Checkpoint, staged *snapshotinfo.StagedSnaps
 	if isSafetySnapshot(cp, staged.Key) {
 		kind = "cancelled safety snapshot"
 	}
-	message := fmt.Sprintf("the %s s3://%s/%s could not be deleted; retrying for %d days: %v",
-		kind, cp.BucketOf(staged.Key), staged.Key, int(RetryPeriod/day), err)
+	place := fmt.Sprintf("s3://%s/%s", cp.BucketOf(staged.Key), staged.Key)
+	if cp.IsOnClaim(staged.Key) {
+		place = staged.Key
+	}
+	message := fmt.Sprintf("the %s %s could not be deleted; retrying for %d days: %v", kind, place, int(RetryPeriod/day), err)
 	return statemachine.EventNote(message)
 }
 
@@ -337,7 +353,7 @@ func (c *Cleaner) cleanUp(ctx context.Context, cp *checkpoint.Checkpoint) error 
 	retryLater := false
 	for _, staged := range cp.StagedSnapshots() {
 		switch {
-		case staged.Key == keyInUse:
+		case cp.NeededFor(staged.Key, keyInUse):
 			retryLater = true
 		case c.retryPeriodOver(staged):
 			log.FromContext(ctx).Info(
@@ -396,7 +412,7 @@ func (c *Cleaner) tryDelete(ctx context.Context, cp *checkpoint.Checkpoint, stag
 	return false
 }
 
-// keyInUse returns the S3 key that the application's cluster may still read, or "".
+// keyInUse returns the key that the application's cluster may still read, or "".
 func (c *Cleaner) keyInUse(ctx context.Context, cp *checkpoint.Checkpoint) (string, error) {
 	cluster, err := lineage.RunningCluster(ctx, c.Reader, cp.Job.Namespace, cp.Application)
 	if err != nil {

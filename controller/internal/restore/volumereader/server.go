@@ -57,24 +57,7 @@ func Run(ctx context.Context, args []string) error {
 			"The controller runs it for an EtcdOpsRequest of type RecoverFromQuorumLoss")
 	}
 
-	config, err := podtls.ServerConfig(*keyFile, *clientKey)
-	if err != nil {
-		return err
-	}
-	server := &http.Server{
-		Addr:              *listen,
-		Handler:           newHandler(ctx, dataDir(*dir)),
-		TLSConfig:         config,
-		ReadHeaderTimeout: callTimeout,
-	}
-	stopWatching := context.AfterFunc(ctx, func() { _ = server.Close() })
-	defer stopWatching()
-
-	// The file names are empty, because TLSConfig already has the certificate and the key.
-	if err := server.ListenAndServeTLS("", ""); !errors.Is(err, http.ErrServerClosed) {
-		return err
-	}
-	return nil
+	return podtls.Serve(ctx, *listen, *keyFile, *clientKey, newHandler(ctx, dataDir(*dir)))
 }
 
 // newHandler serves a data directory. The first request for the report starts to read the directory in the background,

@@ -7,6 +7,7 @@
 package podtls
 
 import (
+	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/tls"
@@ -14,7 +15,9 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 )
@@ -50,6 +53,23 @@ func ServerConfig(keyFile, clientPublicKey string) (*tls.Config, error) {
 		return nil, fmt.Errorf("--key-file %s is not a key: create one with --public-key-file", keyFile)
 	}
 	return Identity{key: key}.Config(clientPublicKey)
+}
+
+// Serve serves HTTP with ServerConfig until the context ends.
+func Serve(ctx context.Context, address, keyFile, clientPublicKey string, handler http.Handler) error {
+	config, err := ServerConfig(keyFile, clientPublicKey)
+	if err != nil {
+		return err
+	}
+	server := &http.Server{Addr: address, Handler: handler, TLSConfig: config, ReadHeaderTimeout: 10 * time.Second}
+	stopWatching := context.AfterFunc(ctx, func() { _ = server.Close() })
+	defer stopWatching()
+
+	// The file names are empty, because TLSConfig already has the certificate and the key.
+	if err := server.ListenAndServeTLS("", ""); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
 }
 
 // KeyContainer is the name of the init container that calls CreateKey.

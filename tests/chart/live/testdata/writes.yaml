@@ -243,6 +243,73 @@
     - {by: administrator, patch: {metadata: {labels: null}}}
     - {patch: {spec: {resources: {requests: {storage: 3Gi}}}}, refused: *foreign}
     - {patch: {metadata: {labels: {etcd-operator.cozystack.io/cluster: etcd}}}, refused: *foreign}
+    - {delete: true, refused: &notTemporary no claim but a restore's temporary one}
+
+- name: a temporary claim
+  absent: true
+  object:
+    apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata: {namespace: tenant, name: cozy-etcd-restore-job, labels: {cozy-etcd.io/staging-claim: job}}
+    spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+  writes:
+    - {create: {metadata: {name: other}}, refused: *notTemporary}
+    - {create: {metadata: {labels: null}}, refused: *notTemporary}
+    - {create: {spec: {volumeName: retained}}, refused: *notTemporary}
+    - {create: {spec: {selector: {matchLabels: {a: b}}}}, refused: *notTemporary}
+    - {create: {spec: {dataSource: {kind: PersistentVolumeClaim, name: data-etcd-b}}}, refused: *notTemporary}
+    - create: {}
+    - {patch: {spec: {volumeName: retained}}, refused: spec.volumeName}
+    # The garbage collector leaves the object alone, because this version is not served.
+    - patch: {metadata: {labels: *lineage, ownerReferences: [{apiVersion: v0, kind: Pod, name: etcd-a, uid: pod}]}}
+    - delete: true
+
+- name: the volume of a temporary claim
+  object:
+    apiVersion: v1
+    kind: PersistentVolume
+    metadata: {name: temporary}
+    spec:
+      accessModes: [ReadWriteOnce]
+      capacity: {storage: 1Gi}
+      csi: {driver: example.com, volumeHandle: b}
+      claimRef: {namespace: tenant, name: cozy-etcd-restore-job}
+      persistentVolumeReclaimPolicy: Retain
+  writes:
+    - {patch: {spec: {claimRef: {namespace: other}}}, refused: spec.claimRef}
+    - patch: {spec: {persistentVolumeReclaimPolicy: Delete}}
+
+- name: the writer of a temporary claim
+  absent: true
+  object:
+    apiVersion: v1
+    kind: Pod
+    metadata: {namespace: tenant, name: cozy-etcd-restore-job, labels: {cozy-etcd.io/staging-claim: job}}
+    spec:
+      restartPolicy: Never
+      activeDeadlineSeconds: 3600
+      automountServiceAccountToken: false
+      securityContext: {runAsNonRoot: true, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+      volumes: [{name: a, persistentVolumeClaim: {claimName: cozy-etcd-restore-job}}]
+      initContainers:
+        - name: create-key
+          image: controller:test
+          args: [receive-snapshot, --key-file=/run/reader/key, --public-key-file=/dev/termination-log]
+          securityContext: &unprivileged {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+      containers:
+        - name: writer
+          image: controller:test
+          args: [receive-snapshot, --key-file=/run/reader/key, "--listen=:2379", --dir=/staging/0,
+            --client-key=0000000000000000000000000000000000000000000000000000000000000000]
+          securityContext: *unprivileged
+  writes:
+    - {create: {spec: {volumes: [{name: a, persistentVolumeClaim: {claimName: data-etcd-b}}]}}, refused: may mount only}
+    - {create: {spec: {volumes: [{name: a, secret: {secretName: other}}]}}, refused: may mount only}
+    - {create: {spec: {initContainers: null}}, refused: only the command receive-snapshot}
+    - {create: {metadata: {labels: {etcd-operator.cozystack.io/cluster: etcd}}}, refused: labels of the etcd-operator}
+    - {create: {spec: {hostNetwork: true}}, refused: must be unprivileged}
+    - create: {}
+    - delete: true
 
 - name: a report
   absent: true

@@ -1,5 +1,5 @@
 // Package agent simulates the two programs that the operator runs in Pods from its own binary. One uploads a snapshot to
-// S3, and the other restores a member's data directory from S3.
+// S3, and the other restores a member's data directory from S3 or from a claim.
 package agent
 
 import (

@@ -14,7 +14,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 )
 
-// restore restores an S3 object into an empty data directory. It does nothing if etcd has already used the directory.
+// restore restores an S3 object or a file on a claim into an empty data directory. It does nothing if etcd has already
+// used the directory.
 func (a Agent) restore(ctx context.Context, env map[string]string, path func(string) string) (string, error) {
 	data := path(env["ETCD_DATA_DIR"])
 	if _, err := os.Stat(filepath.Join(data, "member")); err == nil {
@@ -27,14 +28,18 @@ func (a Agent) restore(ctx context.Context, env map[string]string, path func(str
 	if err := os.RemoveAll(fresh); err != nil {
 		return "", err
 	}
-	bucket, err := store(env, path)
-	if err != nil {
-		return "", err
+	if env["SNAPSHOT_DEST_KIND"] == "pvc" {
+		file = filepath.Join(path(env["PVC_MOUNT_PATH"]), env["PVC_SUBPATH"])
+	} else {
+		bucket, err := store(env, path)
+		if err != nil {
+			return "", err
+		}
+		if err := download(ctx, bucket, env["S3_BUCKET"], env["S3_KEY"], file); err != nil {
+			return "", err
+		}
+		defer func() { _ = os.Remove(file) }()
 	}
-	if err := download(ctx, bucket, env["S3_BUCKET"], env["S3_KEY"], file); err != nil {
-		return "", err
-	}
-	defer func() { _ = os.Remove(file) }()
 	if err := checkFreeSpace(file, env[VolumeBytes]); err != nil {
 		return "", err
 	}

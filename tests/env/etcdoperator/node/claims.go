@@ -15,6 +15,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
 // provisionedBy identifies the volumes of this node. Other volumes are ignored.
@@ -22,7 +24,7 @@ const provisionedBy = "cozy-etcd.test/loopback"
 
 const blockedRecheck = 200 * time.Millisecond
 
-// claims binds each EtcdMember's claim to a new PersistentVolume backed by a directory, and reclaims the volume when
+// claims binds each claim of an EtcdMember or of a restore to a new PersistentVolume backed by a directory, and reclaims the volume when
 // the claim is deleted.
 type claims struct {
 	*Node
@@ -62,7 +64,8 @@ func (c claims) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, e
 		return ctrl.Result{}, nil
 	}
 	owner := metav1.GetControllerOf(claim)
-	if owner == nil || owner.Kind != "EtcdMember" || !claim.DeletionTimestamp.IsZero() {
+	ofMember := owner != nil && owner.Kind == "EtcdMember"
+	if !ofMember && claim.Labels[backupsv1alpha1.LabelStagingClaim] == "" || !claim.DeletionTimestamp.IsZero() {
 		return ctrl.Result{}, nil
 	}
 	if claim.Status.Phase == corev1.ClaimBound {

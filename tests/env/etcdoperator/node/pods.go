@@ -14,6 +14,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
 // pods starts a runner for each Pod that the node runs, and stops it when the Pod is deleted.
@@ -83,7 +85,7 @@ func (p pods) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, err
 // only when the Pod changes.
 func isPastDeadline(pod *corev1.Pod) bool {
 	seconds := pod.Spec.ActiveDeadlineSeconds
-	if seconds == nil || metav1.GetControllerOf(pod).Kind != "EtcdMember" {
+	if owner := metav1.GetControllerOf(pod); seconds == nil || owner == nil || owner.Kind != "EtcdMember" {
 		return false
 	}
 	return time.Since(pod.CreationTimestamp.Time) >= time.Duration(*seconds)*time.Second
@@ -105,7 +107,7 @@ func (p pods) beginIfCurrent(ctx context.Context, cached *corev1.Pod) error {
 func ours(pod *corev1.Pod) bool {
 	owner := metav1.GetControllerOf(pod)
 	if owner == nil {
-		return false
+		return pod.Labels[backupsv1alpha1.LabelStagingClaim] != ""
 	}
 	if owner.Kind == "Job" {
 		return simulated(pod.Labels)

@@ -65,19 +65,25 @@ func (r *runner) schedule(ctx context.Context) error {
 		return r.unschedulable(ctx, "3 Insufficient ephemeral-storage.")
 	}
 
-	claim, err := r.dataClaim(ctx, r.client)
-	switch {
-	case err != nil:
-		return err
-	case claim == nil:
-	case !claim.DeletionTimestamp.IsZero():
-		return r.unschedulable(ctx, fmt.Sprintf("persistentvolumeclaim %q is being deleted.", claim.Name))
-	case deref(claim.Spec.StorageClassName) != PinnedClass:
-		claim = nil // its volume fits each Node
-	}
 	pinnedTo := ""
-	if claim != nil {
-		pinnedTo = claim.Annotations[selectedNode]
+	var unpinned []*corev1.PersistentVolumeClaim
+	for _, v := range r.pod.Spec.Volumes {
+		if v.PersistentVolumeClaim == nil {
+			continue
+		}
+		claim := &corev1.PersistentVolumeClaim{}
+		key := client.ObjectKey{Namespace: r.key.Namespace, Name: v.PersistentVolumeClaim.ClaimName}
+		switch err := r.client.Get(ctx, key, claim); {
+		case err != nil:
+			return err
+		case !claim.DeletionTimestamp.IsZero():
+			return r.unschedulable(ctx, fmt.Sprintf("persistentvolumeclaim %q is being deleted.", claim.Name))
+		case deref(claim.Spec.StorageClassName) != PinnedClass: // its volume fits each Node
+		case claim.Annotations[selectedNode] == "":
+			unpinned = append(unpinned, claim)
+		default:
+			pinnedTo = claim.Annotations[selectedNode]
+		}
 	}
 
 	nodes := &corev1.NodeList{}
@@ -100,8 +106,10 @@ func (r *runner) schedule(ctx context.Context) error {
 	}
 
 	chosen := candidates[0]
-	if claim != nil && pinnedTo == "" {
+	if len(unpinned) > 0 {
 		chosen = r.leastUsed(candidates)
+	}
+	for _, claim := range unpinned {
 		before := claim.DeepCopy()
 		claim.Annotations = with(claim.Annotations, selectedNode, chosen)
 		if err := r.client.Patch(ctx, claim, client.MergeFrom(before)); err != nil {

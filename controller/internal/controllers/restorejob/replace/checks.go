@@ -218,7 +218,12 @@ func checkRecreation(ctx context.Context, rc *steps.Context) error {
 		return rc.Collect(nil, err)
 	}
 
+	claims, err := plannedClaims(ctx, rc)
+	if err != nil {
+		return err
+	}
 	recreation := preflight.Recreation{
+		StagingClaims:  claims,
 		Cluster:        cluster,
 		Manifest:       clusterspec.Recreated(cp),
 		SnapshotBytes:  largestStagedSize(cp),
@@ -274,6 +279,9 @@ func checkOperatorCanRecreate(ctx context.Context, rc *steps.Context) error {
 	}
 	if err := checkPodsCanTerminate(ctx, rc); err != nil {
 		return err
+	}
+	if rc.Checkpoint.StagesOnClaims() {
+		return nil
 	}
 	return rc.StoreCA.PrepareRestore(ctx, rc.Job.Namespace, rc.Checkpoint.Source, rc.Checkpoint.DryRun)
 }

@@ -98,7 +98,7 @@ func decideDeleteDownloadPod(state.Observed) steps.Decision {
 // ObserveDownload reads how far the download check is.
 func ObserveDownload(ctx context.Context, rc *steps.Context) error {
 	cp := rc.Checkpoint
-	if rc.Downloads == nil || cp == nil {
+	if rc.Downloads == nil || cp == nil || cp.StagesOnClaims() {
 		return nil
 	}
 	// The Pod is created after the verification, and is deleted before the intent to delete the cluster.

@@ -121,6 +121,9 @@ func OwnsFence(rc *steps.Context) bool {
 		return false
 	}
 	source := rc.Checkpoint.Source
+	if rc.Checkpoint.StagesOnClaims() {
+		return rc.Lock.Fence.Source == rc.Checkpoint.StagingClaim().Key()
+	}
 	stagedKey := artifact.PreparedKey(source.Key, string(rc.Job.UID))
 	return rc.Lock.Fence.Source == fencedSource(source, stagedKey)
 }
@@ -128,6 +131,9 @@ func OwnsFence(rc *steps.Context) bool {
 // fencedSource formats the location of an object as the admission policy does. It includes the endpoint, since another
 // store may have the same bucket and key.
 func fencedSource(source location.Source, key string) string {
+	if source.Private {
+		return key // It names a claim.
+	}
 	return source.Endpoint + "/" + source.Bucket + "/" + key
 }
 

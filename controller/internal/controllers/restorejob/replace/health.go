@@ -90,8 +90,8 @@ func decideSucceeded(s state.Observed) steps.Decision {
 		Succeeded: true,
 		Reason:    backupsv1alpha1.ReasonSucceeded,
 		Resume:    true,
-		Message: fmt.Sprintf("%s the restored data at revision %d%s%s",
-			membersHoldPhrase(s), s.Revision(), keyCountNote(s), hashNote(s)),
+		Message: fmt.Sprintf("%s the restored data at revision %d%s%s%s",
+			membersHoldPhrase(s), s.Revision(), keyCountNote(s), hashNote(s), keptClaimNote(s)),
 		KeepSecret: keepSecretNote(s),
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
@@ -65,6 +66,9 @@ func decideResetFieldOwners(state.Observed) steps.Decision {
 
 func recreateCluster(ctx context.Context, rc *steps.Context) error {
 	source := rc.Checkpoint.BootstrapSource()
+	if rc.Checkpoint.StagesOnClaims() {
+		source.TLS = backupstrategy.StoreTLS{} // The first member does not connect to the store.
+	}
 	chosen, err := rc.StoreCA.OperatorTLS(ctx, rc.Job.Namespace, source.TLS)
 	if err == nil {
 		source.TLS = chosen

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
@@ -61,6 +62,9 @@ func planRollback(ctx context.Context, rc *steps.Context) error {
 	safety := cp.Safety
 
 	key := artifact.PreparedKey(safety.Source.Key, string(rc.Job.UID))
+	if cp.StagesOnClaims() {
+		key = cp.RollbackClaim().Key()
+	}
 	revision := max(cp.Staged.Revision, safety.Verified.Revision) + RollbackDistance
 	safety.Staged = &snapshotinfo.StagedSnapshot{Key: key, Bump: revision - safety.Verified.Revision}
 
@@ -70,22 +74,23 @@ func planRollback(ctx context.Context, rc *steps.Context) error {
 	return rc.SaveCheckpoint(ctx)
 }
 
-// stageSafety creates and uploads the staged safety snapshot in the background. Like stageSnapshot, it first copies the
-// S3 credentials.
+// stageSafety creates and stores the staged safety snapshot in the background.
 func stageSafety(ctx context.Context, rc *steps.Context) error {
-	if err := rc.Staging().SaveCredentials(ctx, rc.Checkpoint); err != nil {
+	// The background work outlives this reconcile, so it gets copies of its inputs.
+	stager, err := newStager(ctx, rc, claimForRollback)
+	if err != nil {
 		return err
 	}
-
-	// The background work outlives this reconcile, so it gets copies of its inputs.
-	restore := rc.Restore()
-	owner := string(rc.Job.UID)
 	source := rc.Checkpoint.Safety.Source
 	plan := *rc.Checkpoint.Safety.Staged
 	verified := *rc.Checkpoint.Safety.Verified
 
 	stage := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		staged, err := rc.Artifacts.Stage(ctx, restore, owner, source, verified, plan)
+		staged, err := stager(ctx, source, verified, plan)
+		if fault.ReasonOf(err, "") == backupsv1alpha1.ReasonStagingClaimFailed {
+			// Giving up would leave the cluster down, and a user can still raise a quota.
+			return nil, fault.Transientf(backupsv1alpha1.ReasonStagingClaimFailed, "%w", err)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
@@ -96,32 +97,54 @@ func planStaging(ctx context.Context, rc *steps.Context) error {
 		Live: liveRevision,
 		Bump: bump,
 	}
+	if cp.StagesOnClaims() {
+		cp.Staged.Key = cp.StagingClaim().Key()
+	}
 	return rc.SaveCheckpoint(ctx)
 }
 
-// stageSnapshot creates and uploads the planned staged snapshot in the background. It first copies the S3 credentials.
-// The cleanup needs them to delete the upload, and the tenant's Secret may be gone by then.
+// stageSnapshot creates and stores the planned staged snapshot in the background.
 func stageSnapshot(ctx context.Context, rc *steps.Context) error {
-	if err := rc.Staging().SaveCredentials(ctx, rc.Checkpoint); err != nil {
+	// The background work outlives this reconcile, so it gets copies of its inputs.
+	stager, err := newStager(ctx, rc, claimsToFill)
+	if err != nil {
 		return err
 	}
-
-	// The background work outlives this reconcile, so it gets copies of its inputs.
-	restore := rc.Restore()
-	owner := string(rc.Job.UID)
 	source := rc.Checkpoint.Source
 	plan := *rc.Checkpoint.Staged
 	verified := *rc.Checkpoint.Verified
 	verified.Minor = cmp.Or(verified.Minor, database.MinorOf(rc.EtcdVersion()))
 
 	stage := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		staged, err := rc.Artifacts.Stage(ctx, restore, owner, source, verified, plan)
+		staged, err := stager(ctx, source, verified, plan)
 		if err != nil {
 			return nil, err
 		}
 		return func(cp *checkpoint.Checkpoint) { cp.Staged = &staged }, nil
 	}
 	return rc.RunUntilDeadline(ctx, steps.StepStage, stage)
+}
+
+// stager creates and stores a planned staged snapshot.
+type stager func(
+	ctx context.Context, source location.Source, verified snapshotinfo.Verified, plan snapshotinfo.StagedSnapshot,
+) (snapshotinfo.StagedSnapshot, error)
+
+// newStager returns a stager for the store, or for the claims that listClaims returns. For the store, it first copies
+// the S3 credentials. The cleanup needs them to delete the upload, and the tenant's Secret may be gone by then.
+func newStager(ctx context.Context, rc *steps.Context, listClaims claimLister) (stager, error) {
+	if rc.Checkpoint.StagesOnClaims() {
+		return newClaimStager(ctx, rc, listClaims)
+	}
+
+	restore := rc.Restore()
+	owner := string(rc.Job.UID)
+	upload := func(
+		ctx context.Context, source location.Source, verified snapshotinfo.Verified, plan snapshotinfo.StagedSnapshot,
+	) (snapshotinfo.StagedSnapshot, error) {
+		return rc.Artifacts.Stage(ctx, restore, owner, source, verified, plan)
+	}
+	return upload, rc.Staging().SaveCredentials(ctx, rc.Checkpoint)
 }
 
 // liveAnswers returns the status of the running cluster's members that answer, and whether they form a quorum. If they
@@ -173,6 +196,10 @@ func replanIfOutdated(ctx context.Context, rc *steps.Context) (bool, error) {
 	liveRevision := highestRevision(answers)
 
 	mayOvertakeStaged := liveRevision > cp.Staged.Revision-SafeRevisionDistance
+	if mayOvertakeStaged && cp.StagesOnClaims() {
+		// The cleanup finds the claims only through a plan, so the new one replaces the old one at once.
+		return true, planStaging(ctx, rc)
+	}
 	if mayOvertakeStaged {
 		// Without a plan, StageRules start over.
 		cp.Staged = nil
@@ -201,7 +228,7 @@ func confirmSnapshots(ctx context.Context, rc *steps.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, staging.ConfirmTimeout)
 	defer cancel()
 
-	if err := rc.Artifacts.CheckExists(ctx, rc.Job.Namespace, rc.Checkpoint.Source, *rc.Checkpoint.Staged); err != nil {
+	if err := confirmStaged(ctx, rc); err != nil {
 		return fmt.Errorf("check the staged snapshot: %w", err)
 	}
 	if safety := rc.Checkpoint.Safety; safety.Ready() {
@@ -211,6 +238,13 @@ func confirmSnapshots(ctx context.Context, rc *steps.Context) error {
 		}
 	}
 	return nil
+}
+
+func confirmStaged(ctx context.Context, rc *steps.Context) error {
+	if rc.Checkpoint.StagesOnClaims() {
+		return confirmClaims(ctx, rc)
+	}
+	return rc.Artifacts.CheckExists(ctx, rc.Job.Namespace, rc.Checkpoint.Source, *rc.Checkpoint.Staged)
 }
 
 // stagedObjectUnused reports whether there is a staged snapshot at the key, and no cluster needs it. The key is empty
@@ -225,7 +259,7 @@ func BootstrapsFrom(s state.Observed, key string) bool {
 	if s.Cluster == nil {
 		return false
 	}
-	return s.Cluster.ClusterID == "" && s.Cluster.SourceKey == key
+	return s.Cluster.ClusterID == "" && s.Checkpoint.NeededFor(key, s.Cluster.SourceKey)
 }
 
 func deleteStagedSnapshot(ctx context.Context, rc *steps.Context) error {

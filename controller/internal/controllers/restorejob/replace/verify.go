@@ -120,7 +120,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 // on a mirror, because the verification could then pass while the primary store is down. A mirror cannot hold the
 // staged snapshot: the first member can read only plaintext, and has only the tenant's credentials.
 func checkCanStage(ctx context.Context, rc *steps.Context, namespace, owner string, source location.Source) error {
-	if len(source.Copies) == 0 {
+	if len(source.Copies) == 0 || source.Private {
 		return nil
 	}
 	source.Key = artifact.PreparedKey(source.Key, owner)

@@ -155,8 +155,8 @@ func (rc *Context) DeleteStaged(ctx context.Context, cp *checkpoint.Checkpoint, 
 }
 
 func cancelSafety(ctx context.Context, rc *Context) error {
-	if rc.Checkpoint.Safety.OfControlPlane() {
-		return cancelControlPlaneSafety(ctx, rc)
+	if rc.Checkpoint.Safety.TakenByController() {
+		return cancelTakenSafety(ctx, rc)
 	}
 	snapshot := rc.Safety.Snapshot
 	err := rc.Client.Delete(ctx, snapshot,

@@ -115,7 +115,7 @@ func clusterState(cluster *unstructured.Unstructured, job types.UID) *observed.C
 	}
 
 	object := cluster.Object
-	facts.SourceKey, _, _ = unstructured.NestedString(object, "spec", "bootstrap", "restore", "source", "s3", "key")
+	facts.SourceKey = etcdv1alpha2.BootstrapKey(cluster)
 	facts.Replicas, _ = clusterspec.NestedInt(object, "spec", "replicas")
 	facts.ReadyMembers, _ = clusterspec.NestedInt(object, "status", "readyMembers")
 	facts.QuotaBytes, _ = clusterspec.NestedInt(object, "spec", "options", "quotaBackendBytes")

@@ -152,8 +152,8 @@ func decidePlanSafety(state.Observed) Decision {
 }
 
 func decideRequestSafety(s state.Observed) Decision {
-	if s.Checkpoint.Safety.OfControlPlane() {
-		return Do("RequestSafety", takeControlPlaneSafety, backupsv1alpha1.ReasonSnapshotRunning,
+	if s.Checkpoint.Safety.TakenByController() {
+		return Do("RequestSafety", WithSafetyAdvice(takeSafety), backupsv1alpha1.ReasonSnapshotRunning,
 			"taking the safety snapshot %q", s.Safety.Name)
 	}
 	return Do("RequestSafety", WithSafetyAdvice(requestSafety), backupsv1alpha1.ReasonSnapshotRunning,
@@ -164,6 +164,10 @@ func decideAwaitSafety(s state.Observed) Decision {
 	if s.Checkpoint.Safety.OfControlPlane() {
 		return Decide.Wait(RecheckBackground, backupsv1alpha1.ReasonSnapshotRunning,
 			"storing and verifying the safety snapshot %q of %s", s.Safety.Name, s.Checkpoint.ControlPlane)
+	}
+	if s.Checkpoint.Safety.TakenByController() {
+		return Decide.Wait(RecheckBackground, backupsv1alpha1.ReasonSnapshotRunning,
+			"storing the safety snapshot %q", s.Safety.Name)
 	}
 	detail := ""
 	if s.Safety.Detail != "" {
@@ -228,11 +232,20 @@ func (rc *Context) PlanSafetySnapshot(ctx context.Context, safety *checkpoint.Sa
 	if err != nil {
 		return err
 	}
+	if destination.folder.Private {
+		// The restored Backup may be from before the store was encrypted, or from an earlier namespace.
+		if destination.folder, err = rc.Sources.FolderForWriting(ctx, rc.Job.Namespace, destination.folder); err != nil {
+			return err
+		}
+	}
 	source := location.Source{S3Object: destination.folder.Object(destination.folder.ObjectKey(safety.Snapshot))}
 	if err := rc.checkCanStore(ctx, rc.Job.Namespace, source); err != nil {
 		return err
 	}
 
+	if err := rc.checkPrivateKeyFree(ctx, source); err != nil {
+		return err
+	}
 	if source, err = rc.narrowSafety(ctx, source, safety.Snapshot); err != nil {
 		return err
 	}
@@ -310,8 +323,8 @@ func requestSafety(ctx context.Context, rc *Context) error {
 
 // storeSafety creates the Backup of a complete safety snapshot.
 func storeSafety(ctx context.Context, rc *Context) error {
-	if rc.Checkpoint.Safety.OfControlPlane() {
-		return storeControlPlaneSafety(ctx, rc)
+	if rc.Checkpoint.Safety.TakenByController() {
+		return storeTakenSafety(ctx, rc)
 	}
 	request, err := checkpoint.NewSafetyBackupRequest(rc.Job, rc.Checkpoint, rc.Safety.Snapshot)
 	if err != nil {

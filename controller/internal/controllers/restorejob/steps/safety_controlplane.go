@@ -31,6 +31,7 @@ import (
 
 // A live restore within one control plane saves only that control plane. The controller takes this snapshot itself,
 // beside the job's other background steps. SafetyRules treat it like the operator's, which replaces it after any failure.
+// In a private store, the controller takes the snapshot of the whole etcd too: see safety_private.go.
 
 const (
 	stepTakeSafety backgroundStep = "TakeSafety"
@@ -62,13 +63,18 @@ func (rc *Context) narrowSafety(ctx context.Context, whole location.Source, name
 	case errors.Is(err, store.ErrNotFound):
 		return narrow, nil
 	case err == nil:
-		// It comes from an attempt whose checkpoint was deleted, and may be the only state from before that attempt.
-		return whole, fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed,
-			"there is no safety snapshot of the live cluster: %s existed before this restore planned one, "+
-				"and may be older than the data; create a new RestoreJob", narrow.URI())
+		return whole, refuseExisting(narrow)
 	default:
 		return whole, nil //nolint:nilerr // The operator never overwrites that object, so its snapshot is safe.
 	}
+}
+
+// refuseExisting refuses to overwrite an object. It comes from an attempt whose checkpoint was deleted, and may be the
+// only state from before that attempt.
+func refuseExisting(object location.Source) error {
+	return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed,
+		"there is no safety snapshot of the live cluster: %s existed before this restore planned one, "+
+			"and may be older than the data; create a new RestoreJob", object.URI())
 }
 
 // lookFor returns nil if an object exists.
@@ -78,18 +84,21 @@ func (t *Tools) lookFor(ctx context.Context, namespace string, object location.S
 	return t.Artifacts.CheckExists(ctx, namespace, object, snapshotinfo.StagedSnapshot{Key: object.Key})
 }
 
-// observeControlPlaneSafety is observeSafetySnapshot for a snapshot of one control plane.
-func (rc *Context) observeControlPlaneSafety() {
+// observeTakenSafety is observeSafetySnapshot for a snapshot that the controller takes.
+func (rc *Context) observeTakenSafety() {
 	facts := &rc.State.Safety
 	facts.Complete = rc.Checkpoint.Safety.Taken != nil
 	facts.Exists = facts.Complete || rc.Background.Running(statemachine.Beside(rc.Job).GetUID())
 }
 
-// takeControlPlaneSafety starts the snapshot in the background, or saves its result.
-func takeControlPlaneSafety(ctx context.Context, rc *Context) error {
+// takeSafety starts the snapshot in the background, or saves its result.
+func takeSafety(ctx context.Context, rc *Context) error {
 	task := statemachine.Beside(rc.Job)
 	apply, err, ended := rc.Background.Collect(task.GetUID(), string(stepTakeSafety))
 	if !ended {
+		if failure := rc.Background.LastFailure(task.GetUID()); failure != nil && time.Now().Before(failure.Until) {
+			return failure
+		}
 		rc.Checkpoint.Safety.Starts++
 		if err := rc.SaveCheckpoint(ctx); err != nil {
 			return err
@@ -98,15 +107,21 @@ func takeControlPlaneSafety(ctx context.Context, rc *Context) error {
 		rc.Background.Begin(ctx, task, string(stepTakeSafety), timeLeft, rc.newSafetyTask().run)
 		return nil
 	}
+	if err != nil && fault.ClassOf(err) != fault.Terminal && !rc.Checkpoint.Safety.OfControlPlane() {
+		// A failure is retried until the deadline. Only interruptions are limited.
+		rc.Checkpoint.Safety.Starts--
+		return errors.Join(err, rc.SaveCheckpoint(ctx))
+	}
 	if err != nil {
 		return err
 	}
 
+	wasOfControlPlane := rc.Checkpoint.Safety.OfControlPlane()
 	apply(rc.Checkpoint)
 	if err := rc.SaveCheckpoint(ctx); err != nil {
 		return err
 	}
-	if cause := rc.Checkpoint.Safety.WholeBecause; cause != "" {
+	if cause := rc.Checkpoint.Safety.WholeBecause; cause != "" && wasOfControlPlane {
 		note := fmt.Sprintf("the safety snapshot is of the whole etcd, not only of %s: %s", rc.Checkpoint.ControlPlane, cause)
 		rc.Events.Eventf(rc.Job, nil, corev1.EventTypeNormal, backupsv1alpha1.ReasonSnapshotRunning, "Restore",
 			"%s", statemachine.EventNote(note))
@@ -114,7 +129,7 @@ func takeControlPlaneSafety(ctx context.Context, rc *Context) error {
 	return nil
 }
 
-// safetyTask takes a snapshot of one control plane. It outlives the reconcile, so it has copies of its inputs.
+// safetyTask takes a safety snapshot. It outlives the reconcile, so it has copies of its inputs.
 type safetyTask struct {
 	*Tools
 	job          *backupsv1alpha1.RestoreJob
@@ -143,8 +158,11 @@ func (rc *Context) newSafetyTask() safetyTask {
 	}
 }
 
-// run takes the snapshot. If that fails, its result hands the safety snapshot to the operator.
+// run takes the snapshot. If that of one control plane fails, its result asks for a snapshot of the whole etcd.
 func (t safetyTask) run(ctx context.Context) (checkpointUpdate, error) {
+	if !t.safety.OfControlPlane() {
+		return t.takeWhole(ctx)
+	}
 	update, err := t.take(ctx)
 	if err == nil || ctx.Err() != nil {
 		// If the job has stopped the task, its cleanup deletes the object.
@@ -223,20 +241,23 @@ func (t safetyTask) removeObject(ctx context.Context) error {
 	return t.Artifacts.Remove(ctx, t.job.Namespace, t.safety.Source)
 }
 
-// storeControlPlaneSafety creates the Backup. The snapshot was read back already, so it then counts as verified.
-func storeControlPlaneSafety(ctx context.Context, rc *Context) error {
-	request := checkpoint.NewControlPlaneBackupRequest(rc.Job, rc.Checkpoint)
+// storeTakenSafety creates the Backup. A snapshot of one control plane was read back already, so it then counts as verified.
+func storeTakenSafety(ctx context.Context, rc *Context) error {
+	request := checkpoint.NewTakenBackupRequest(rc.Job, rc.Checkpoint)
 	if err := rc.snapshotManager().CreateBackup(ctx, request); err != nil {
 		return err
 	}
 	safety := rc.Checkpoint.Safety
+	if !safety.OfControlPlane() {
+		return nil
+	}
 	safety.Verified = &safety.Taken.Verified
 	safety.ReadyAt = metav1.NewTime(rc.Now())
 	return rc.SaveCheckpoint(ctx)
 }
 
-// cancelControlPlaneSafety gives up a snapshot that has no Backup. The rule SettleSafety then deletes its object.
-func cancelControlPlaneSafety(ctx context.Context, rc *Context) error {
+// cancelTakenSafety gives up a snapshot that has no Backup. The rule SettleSafety then deletes its object.
+func cancelTakenSafety(ctx context.Context, rc *Context) error {
 	rc.Background.Stop(rc.Job.UID)
 	rc.Checkpoint.Safety.Taken = nil
 	return rc.SaveCheckpoint(ctx)

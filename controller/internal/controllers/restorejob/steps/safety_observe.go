@@ -187,9 +187,12 @@ func (rc *Context) withClaimIfPodMissing(ctx context.Context, member members.Mem
 
 // observeSafetySnapshot reads the EtcdSnapshot. If the snapshot needs a diagnosis, it also looks for the cause.
 func (rc *Context) observeSafetySnapshot(ctx context.Context) error {
-	if rc.Checkpoint.Safety.OfControlPlane() {
-		rc.observeControlPlaneSafety()
-		return nil
+	if rc.Checkpoint.Safety.TakenByController() {
+		rc.observeTakenSafety()
+		if rc.Checkpoint.Safety.OfControlPlane() || rc.State.Safety.Complete {
+			return nil
+		}
+		return rc.observeLateOutage(ctx)
 	}
 
 	facts := &rc.State.Safety

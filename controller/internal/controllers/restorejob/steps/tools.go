@@ -2,11 +2,13 @@ package steps
 
 import (
 	"context"
+	"io"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
@@ -22,6 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/stagingclaim"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -39,6 +42,8 @@ type Sources interface {
 	BackupRequest(
 		ctx context.Context, class, namespace string, application corev1.TypedLocalObjectReference,
 	) (backupstrategy.BackupRequest, error)
+	// FolderForWriting returns the folder for a namespace's new objects beside those of a folder.
+	FolderForWriting(ctx context.Context, namespace string, folder backupstrategy.Destination) (backupstrategy.Destination, error)
 }
 
 // Tools are the dependencies of a restore.
@@ -59,11 +64,17 @@ type Tools struct {
 
 	// Downloads, if set, checks before a deletion that a new member can download its snapshot.
 	Downloads *downloadcheck.Checker
+	// Claims stages the snapshots of a private store.
+	Claims *stagingclaim.Claims
 	// Artifacts verifies and stages snapshots.
 	Artifacts  staging.Artifacts
 	ChangeLogs targets.ChangeLogs
 	// ControlPlaneStore, if set, lets a live restore within one control plane save only that one.
 	ControlPlaneStore ControlPlaneStore
+	// Transfer stores a safety snapshot of a whole etcd in a private store.
+	Transfer func(
+		ctx context.Context, namespace string, target location.Source, stream func(context.Context, io.Writer) error,
+	) (artifact.Record, error)
 	// StartWorker, if set, starts the worker that a later step will need, and returns at once.
 	StartWorker func(context.Context, worker.Restore, worker.Needs)
 	// Background runs the long steps outside the reconciles.
@@ -97,6 +108,7 @@ func (t *Tools) Staging() *staging.Cleaner {
 		Checkpoints: t.Checkpoints,
 		Reader:      t.Uncached,
 		Artifacts:   t.Artifacts,
+		Claims:      t.Claims,
 		Background:  t.Background,
 		Finished:    Finished,
 		Events:      t.Events,

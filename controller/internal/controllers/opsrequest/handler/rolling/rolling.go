@@ -3,13 +3,18 @@ package rolling
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/types"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
@@ -23,7 +28,13 @@ var Restart = handler.Handler{
 // wasRestarted reports whether the member has got a new Pod since the request started, and has the placement of the
 // EtcdCluster. The placement in the Pod itself is not compared, because admission policies often rewrite it. The member
 // must have a Pod, which the reconciler checks first.
+//
+// The request that follows a restore restarts only the member whose Pod has mounted a temporary claim.
 func wasRestarted(h *handler.Context, m *handler.Member) bool {
+	if job := h.Request.Labels[backupsv1alpha1.LabelStagingClaim]; job != "" {
+		ofRestore := func(claim string) bool { return strings.HasPrefix(claim, backupsv1alpha1.StagingClaim(types.UID(job))) }
+		return m.Pod != nil && !slices.ContainsFunc(pods.Claims(m.Pod), ofRestore)
+	}
 	started := h.Request.Status.StartedAt
 	hasNewPod := started != nil && m.Pod.CreationTimestamp.After(started.Time)
 	return hasNewPod && equality.Semantic.DeepEqual(m.Values().Placement, h.Values().Placement)
