@@ -93,7 +93,42 @@ func withResolution(r Resolution) func(*Observed) {
 }
 func invalidName(s *Observed) { s.Resolution.InvalidName = true }
 
+func withTransfer(state TransferState) func(*Observed) {
+	failure := observed.Problem{Reason: backupsv1alpha1.ReasonStoreUnavailable, Message: "the store is unavailable"}
+	return func(s *Observed) { s.Transfer = TransferFacts{State: state, Failure: failure} }
+}
+
 var examples = []example{
+	{
+		name:     "a private store gets a transfer",
+		observed: with(ready, func(s *Observed) { s.Transfer.Private = true }),
+		rule:     "StartTransfer",
+		verb:     statemachine.Do,
+		action:   "StartTransfer",
+		reason:   backupsv1alpha1.ReasonSnapshotRunning,
+	},
+	{
+		name:     "a transfer runs",
+		observed: with(ready, withTransfer(TransferRunning)),
+		rule:     "TransferRunning",
+		verb:     statemachine.Wait,
+		reason:   backupsv1alpha1.ReasonSnapshotRunning,
+	},
+	{
+		name:     "a transfer has failed",
+		observed: with(ready, withTransfer(TransferFailed)),
+		rule:     "TransferFailed",
+		verb:     statemachine.Fail,
+		reason:   backupsv1alpha1.ReasonStoreUnavailable,
+		message:  "the store is unavailable",
+	},
+	{
+		name:     "a transfer has created the Backup, however late",
+		observed: with(ready, withTransfer(TransferStored), atDeadline),
+		rule:     "TransferStored",
+		verb:     statemachine.Succeed,
+		reason:   backupsv1alpha1.ReasonSucceeded,
+	},
 	{
 		name:     "a job of another kind",
 		observed: with(ready, notStarted, func(s *Observed) { s.Application.Supported = false }),
@@ -750,7 +785,7 @@ func TestDecide(t *testing.T) {
 }
 
 func TestDecideWarnsOnlyAboutUnusualWaits(t *testing.T) {
-	usual := []string{"Window", "Queue", "AwaitLock", "NoSlot", "StoreBusy", "SnapshotRunning"}
+	usual := []string{"Window", "Queue", "AwaitLock", "NoSlot", "StoreBusy", "SnapshotRunning", "TransferRunning"}
 	for _, e := range examples {
 		if e.verb == statemachine.Wait {
 			require.Equal(t, !slices.Contains(usual, e.rule), isBlocked(Table.Decide(e.observed())), e.name)

@@ -79,7 +79,7 @@ func (r *Reconciler) transferStopper() handler.EventHandler {
 	return handler.Funcs{
 		UpdateFunc: func(_ context.Context, e event.UpdateEvent, _ queue) {
 			job, ok := e.ObjectNew.(*backupsv1alpha1.BackupJob)
-			if ok && (job.Status.Phase.Terminal() || !job.DeletionTimestamp.IsZero()) {
+			if ok && hasLostLock(job) {
 				go r.transfers.Stop(job.UID)
 			}
 		},

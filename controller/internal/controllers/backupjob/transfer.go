@@ -95,6 +95,7 @@ func (r *Reconciler) observeTransfer(job *backupsv1alpha1.BackupJob, o *observat
 // transfer stores one job's snapshot, and creates its Backup.
 type transfer struct {
 	*Reconciler
+	job     *backupsv1alpha1.BackupJob
 	manager snapshots.Manager
 	stream  func(context.Context, io.Writer) error
 	request backupstrategy.BackupRequest
@@ -107,6 +108,7 @@ func (rc *reconcileContext) startTransfer(ctx context.Context, facts backupstrat
 	manager := snapshots.Manager{Client: rc.Client, Reader: rc.Uncached, Etcd: rc.Etcd}
 	t := &transfer{
 		Reconciler: rc.Reconciler,
+		job:        job,
 		manager:    manager,
 		stream:     manager.Stream(rc.rawCluster),
 		request: backupstrategy.BackupRequest{
@@ -135,6 +137,9 @@ func (rc *reconcileContext) startTransfer(ctx context.Context, facts backupstrat
 func (t *transfer) run(ctx context.Context) error {
 	var stored bool
 	err := withRetries(ctx, func() (err error) {
+		if err := t.checkJobRuns(ctx); err != nil {
+			return err
+		}
 		stored, err = t.isStored(ctx)
 		return err
 	})
@@ -151,6 +156,23 @@ func (t *transfer) run(ctx context.Context) error {
 		t.recordCancelled(ctx)
 	}
 	return err
+}
+
+// checkJobRuns fails if the job has lost its lock since it was observed. transferStopper has then come too early.
+func (t *transfer) checkJobRuns(ctx context.Context) error {
+	current := &backupsv1alpha1.BackupJob{}
+	if err := t.Uncached.Get(ctx, client.ObjectKeyFromObject(t.job), current); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("read BackupJob %q: %w", t.job.Name, err)
+	}
+	if current.UID == t.job.UID && !hasLostLock(current) {
+		return nil
+	}
+	go t.transfers.Stop(t.job.UID) // No reconcile will collect the result.
+	return fault.Terminalf(backupsv1alpha1.ReasonDeleted, "the job has ended or was deleted")
+}
+
+func hasLostLock(job *backupsv1alpha1.BackupJob) bool {
+	return job.Status.Phase.Terminal() || !job.DeletionTimestamp.IsZero()
 }
 
 // isStored reports whether an earlier transfer has created the Backup, whose object must then not be overwritten.
