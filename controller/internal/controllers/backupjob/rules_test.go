@@ -94,7 +94,7 @@ func withResolution(r Resolution) func(*Observed) {
 func invalidName(s *Observed) { s.Resolution.InvalidName = true }
 
 func withTransfer(state TransferState) func(*Observed) {
-	failure := observed.Problem{Reason: backupsv1alpha1.ReasonStoreUnavailable, Message: "the store is unavailable"}
+	failure := observed.Problem{Reason: backupsv1alpha1.ReasonSnapshotFailed, Message: "the store is unavailable"}
 	return func(s *Observed) { s.Transfer = TransferFacts{State: state, Failure: failure} }
 }
 
@@ -119,7 +119,7 @@ var examples = []example{
 		observed: with(ready, withTransfer(TransferFailed)),
 		rule:     "TransferFailed",
 		verb:     statemachine.Fail,
-		reason:   backupsv1alpha1.ReasonStoreUnavailable,
+		reason:   backupsv1alpha1.ReasonSnapshotFailed,
 		message:  "the store is unavailable",
 	},
 	{

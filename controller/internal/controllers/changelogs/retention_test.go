@@ -205,6 +205,17 @@ func TestTheOldLogWaitsForRestoresAndMirrorsAndNeedsASignedBase(t *testing.T) {
 	f.requireOnlyTheThirdBase()
 }
 
+func TestAnAnnotationCannotTrimTheLogOfAnEarlierNamespace(t *testing.T) {
+	f := threeBases(t, startEtcd(t))
+	rs, err := f.r.observeRetention(t.Context(), f.key)
+	require.NoError(t, err)
+	earlier := *rs.state.Logs.Open
+	earlier.Destination.Private = true
+	earlier.Destination = earlier.Destination.OfNamespace("22222222-2222-4222-8222-222222222222")
+	err = f.r.trimLog(t.Context(), rs, earlier, earlier.Head.Revision+1, rs.bases)
+	require.ErrorContains(t, err, "names it but is in another folder")
+}
+
 // After a kill, the setting is also raised. A base then either has its whole log, or is no base any more.
 func TestRetentionKilledAfterEachWrite(t *testing.T) {
 	server := startEtcd(t)

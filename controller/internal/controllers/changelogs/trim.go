@@ -170,6 +170,9 @@ func (r *Reconciler) trimLog(
 
 	intentSaved := keptFrom <= rs.state.Ledger.Trimmed[l.ID()]
 	if !intentSaved {
+		if err := r.checkBasesOwnLog(ctx, rs.key.Namespace, l, basesToDrop); err != nil {
+			return err
+		}
 		needsAnchor := slices.ContainsFunc(basesToDrop, func(base baseBackup) bool { return !rs.expiredWithApplication(base) })
 		if needsAnchor {
 			if err := r.confirmAnchor(storeCtx, rs, keys); err != nil {
@@ -188,6 +191,25 @@ func (r *Reconciler) trimLog(
 	for i := range basesToDrop {
 		if err := r.removeBaseAnnotation(ctx, &basesToDrop[i]); client.IgnoreNotFound(err) != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// checkBasesOwnLog fails unless the bases are in the folder of a log in a private store. The state may still have the
+// logs of an earlier namespace of this name, and an annotation alone must not have the store's key delete them.
+func (r *Reconciler) checkBasesOwnLog(ctx context.Context, namespace string, l changelogstate.Log, bases []baseBackup) error {
+	l, err := r.atCurrentAddress(ctx, namespace, l)
+	if err != nil || !l.Destination.Private {
+		return err
+	}
+	for _, base := range bases {
+		source, err := r.Sources.Source(ctx, base.backup)
+		if err != nil {
+			return err
+		}
+		if !inSameFolder(source, l.Source()) {
+			return fmt.Errorf("change log %s is kept, because Backup %q names it but is in another folder", l.ID(), base.Backup)
 		}
 	}
 	return nil
