@@ -262,6 +262,9 @@ controller:
   # Create BackupJobs for Plans. Disable this if Cozystack's backup-controller does it.
   # @required
   plans: true
+  # Name of a BackupClass. If it is set, each etcd that a control plane uses gets a nightly Plan of that class with a change log, unless it has one.
+  # @schema {"pattern": "^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$", "maxLength": 253}
+  defaultPlanClass: ""
   # Time from the start of a BackupJob until it fails. At least one minute, such as 45m, 1h30m or 1d.
   # @type duration
   # @required

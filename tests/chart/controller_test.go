@@ -292,7 +292,7 @@ func TestControllerFlags(t *testing.T) {
 		}
 	}
 	require.Greater(t, len(known), 10)
-	const optionalFlags = "controller: {operatorDeployment: a/b, credentialsSource: c/d, dedicatedCredentialsSource: e/f}"
+	const optionalFlags = "controller: {operatorDeployment: a/b, credentialsSource: c/d, dedicatedCredentialsSource: e/f, defaultPlanClass: g}"
 	for _, arg := range deployment(t, optionalFlags).Spec.Template.Spec.Containers[0].Args {
 		name, _, _ := strings.Cut(arg, "=")
 		require.True(t, known[name], arg)

@@ -6,6 +6,7 @@ annotations:
 - allow-empty-etcd
 - allow-etcd-args
 - allow-tls-downgrade
+- allow-unprotected
 - application
 - approved
 - asleep-for

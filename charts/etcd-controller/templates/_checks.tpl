@@ -18,7 +18,7 @@
   "mend-certificates" "set controller.mendCertificates" "operator-deployment" "set controller.operatorDeployment" "credentials-source" "set controller.credentialsSource" "max-changing-clusters" "set controller.maxChangingClusters" "stock-driver-namespace" "set controller.stockDriverNamespace" "scratch-limit" "set scratch.sizeLimit" "scratch-dir" "set scratch.volume for another place"
   "namespace" "install the release into another namespace" "health-probe-bind-address" "the probes use port 8081" "metrics-bind-address" "the Service has port 8080"
   "store-ca-bundle" "set store.caBundle" "hand-back" "the hook's Job sets it"
-  "dedicated-credentials-source" "set controller.dedicatedCredentialsSource"
+  "dedicated-credentials-source" "set controller.dedicatedCredentialsSource" "default-plan-class" "set controller.defaultPlanClass"
   "worker-max-jobs" "set workers.maxJobs" "worker-small-snapshot-size" "set workers.smallSnapshotSize"
   "worker-max-memory" "set workers.maxMemory" "worker-max-scratch-size" "set workers.maxScratchSize"
   "leader-elect" "without it, two Pods are active during an upgrade" -}}

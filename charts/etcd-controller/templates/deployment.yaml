@@ -35,6 +35,9 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - --plans={{ .Values.controller.plans }}
+            {{- with .Values.controller.defaultPlanClass }}
+            - --default-plan-class={{ . }}
+            {{- end }}
             - --backup-deadline={{ .Values.controller.backupDeadline }}
             {{- with .Values.controller.operatorDeployment }}
             - --operator-deployment={{ . }}

@@ -85,8 +85,11 @@ spec:
       expression: >-
         variables.subject.?spec.?strategyRef.?kind.orValue('') == 'Etcd'
         || variables.subject.?spec.?applicationRef.?kind.orValue('') == 'Etcd'
+    # A default Plan is known by its name, because a tenant can edit everything else.
     - name: isOurPlan
-      expression: variables.subject.?spec.?applicationRef.?kind.orValue('') == 'Etcd' || 'Plan' in variables.ownerKinds
+      expression: >-
+        variables.subject.?spec.?applicationRef.?kind.orValue('') == 'Etcd' || 'Plan' in variables.ownerKinds
+        || variables.name.startsWith('cozy-etcd-default-')
     # With another role, the controller could pass its permissions to an account that no policy confines.
     - name: isOurBinding
       expression: object.roleRef.kind == 'Role' && object.roleRef.name == 'cozy-etcd-takeover'

@@ -17,6 +17,7 @@ var classParameters = []string{
 
 // userAnnotations are the annotations that users set, without the domain.
 var userAnnotations = []string{
+	"allow-unprotected",
 	"allow-deletion", "allow-downtime", "allow-tls-downgrade", "approved", "auto-approve", "backup-class", "changes",
 	"defragment", "defragment-free", "defragment-full", "deletion-policy", "former-destinations", "moved-endpoints",
 	"next-proof", "release-lineages", "remove", "secrets-recipients", "skip-download-check",

@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupmirror"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/cabundle"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/changelogs"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/defaultplan"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/finalizers"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/misspelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/plan"
@@ -63,8 +64,12 @@ func (w *wiring) setupBackups() {
 	w.add("the cache eviction of completed BackupJobs", w.guard.Wrap, &jobcache.Reconciler{Common: w.Common})
 }
 
-// setupPlans adds the Plan controller, unless Plans are left to Cozystack's backup-controller.
+// setupPlans adds the controller of default Plans, and the one that schedules Plans, unless that is left to Cozystack's
+// backup-controller.
 func (w *wiring) setupPlans() {
+	if w.defaultPlanClass != "" && w.serves(kamajiKind) {
+		w.add("default Plans", w.guard.Wrap, &defaultplan.Reconciler{Common: w.Common, Class: w.defaultPlanClass})
+	}
 	if w.plans {
 		w.add("Plans", w.guard.Wrap, &plan.Reconciler{
 			Common:      deps.FromManager(w.mgr, "plan"),

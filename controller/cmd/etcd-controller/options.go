@@ -32,6 +32,7 @@ type options struct {
 	pprofAddress       string
 	leaderElect        bool
 	plans              bool
+	defaultPlanClass   string
 	backupDeadline     time.Duration
 	queueLimit         time.Duration
 	missingFence       bool
@@ -64,6 +65,9 @@ func (o *options) register(fs *flag.FlagSet) {
 	fs.BoolVar(&o.leaderElect, "leader-elect", true, "enable leader election; required with more than one replica")
 	fs.BoolVar(&o.plans, "plans", true,
 		"create BackupJobs for Plans; false leaves Plans to Cozystack's backup-controller")
+	fs.StringVar(&o.defaultPlanClass, "default-plan-class", "",
+		"`name` of a BackupClass; each etcd that a control plane uses gets a nightly Plan of it with a change log, "+
+			"unless it has one (default: no such Plans)")
 	o.backupDeadline = backupjob.DefaultDeadline
 	o.queueLimit = lock.DefaultQueueLimit
 	fs.Func("backup-deadline",

@@ -43,7 +43,7 @@ func startLogged(t *testing.T) logged {
 	return startLog(t, tenant)
 }
 
-func startLog(t *testing.T, tenant *harness.Tenant) logged {
+func startWriter(t *testing.T) {
 	oneWriter.Lock()
 	t.Cleanup(oneWriter.Unlock)
 	writer, err := platform.StartWriter(t.Context())
@@ -53,6 +53,10 @@ func startLog(t *testing.T, tenant *harness.Tenant) logged {
 			t.Logf("the writer's log ends with:\n%s", writer.LogTail(8192))
 		}
 	})
+}
+
+func startLog(t *testing.T, tenant *harness.Tenant) logged {
+	startWriter(t)
 	l := logged{Tenant: tenant, t: t, etcd: stage.Login(t, tenant)}
 	plan, err := harness.Example(platform.Root, "backup", "plan-change-log.yaml")
 	require.NoError(t, err)

@@ -24,16 +24,19 @@ type Source struct {
 	Verification string
 	Strategy     corev1.TypedLocalObjectReference
 	Safety       bool
+	// OfDefaultPlan means that the etcd's default Plan has taken the source.
+	OfDefaultPlan bool
 }
 
 // SourceOf describes a Backup of an etcd.
 func SourceOf(backup *backupsv1alpha1.Backup) Source {
 	return Source{
-		UID:          backup.UID,
-		TakenAt:      backup.Spec.TakenAt.Time,
-		Verification: backupsv1alpha1.VerificationOf(backup).Level,
-		Strategy:     backup.Spec.StrategyRef,
-		Safety:       backupstrategy.KindOf(backup).IsSafety(),
+		UID:           backup.UID,
+		TakenAt:       backup.Spec.TakenAt.Time,
+		Verification:  backupsv1alpha1.VerificationOf(backup).Level,
+		Strategy:      backup.Spec.StrategyRef,
+		Safety:        backupstrategy.KindOf(backup).IsSafety(),
+		OfDefaultPlan: backup.IsOfDefaultPlan(),
 	}
 }
 

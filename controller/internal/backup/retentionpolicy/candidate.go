@@ -22,6 +22,8 @@ type Candidate struct {
 	TakenAt time.Time
 	// Plan is the name of the Plan that the Backup refers to, or "".
 	Plan string
+	// ReplacedPolicy is set for a run of a default Plan that another Plan has replaced. It is the default Plan's policy.
+	ReplacedPolicy *backupstrategy.Retention
 	// Manual means that the Backup refers to a Plan, but is not one of that Plan's runs.
 	Manual bool
 	// ExtraBase means that the Backup was taken outside the schedule, because a change log needed a base, or after a
@@ -126,6 +128,9 @@ func (s Scope) CandidateOf(
 		candidate.Manual = !IsRun(backup)
 		candidate.ExtraBase = recoveryName.MatchString(backup.Name) || IsBaseName(backup.Name)
 		candidate.FollowsRestore = IsRestoredRun(backup.Name)
+	}
+	if s.isOfReplacedPlan(backup) {
+		candidate.ReplacedPolicy = new(recordedPolicy(backup))
 	}
 	// SafetyFor names the RestoreJob that took the Backup as its safety snapshot. A delegate is the RestoreJob that the
 	// controller creates on behalf of a Kubernetes application.

@@ -69,7 +69,7 @@ func (v Verdict) overrides(other Verdict) bool {
 }
 
 // Evaluate applies a Plan's policy to the Backups of one application. The policy covers the Plan's own Backups, the
-// manual Backups and the safety snapshots.
+// manual Backups and the safety snapshots. The runs of a replaced default Plan keep their policy.
 //
 // A Backup expires only if a newer Backup is good, and only good Backups count towards the limits of the policy. The
 // newest good Backup and the newest verified Backup always stay.
@@ -153,6 +153,8 @@ type evaluator struct {
 	// nextRun and nextBackup are the times of the oldest Backups that can start the windows of maxAge and othersMaxAge.
 	nextRun    time.Time
 	nextBackup time.Time
+	// replaced counts the runs of a replaced default Plan. It is nil until the first of them.
+	replaced *evaluator
 }
 
 // evaluateNext returns the verdict for a Backup that is older than all Backups visited so far.
@@ -179,6 +181,9 @@ func (e *evaluator) evaluateNext(candidate Candidate) Verdict {
 func (e *evaluator) applyPolicy(candidate Candidate) Verdict {
 	if candidate.isRunOf(e.plan) {
 		return e.applyPolicyToRun(candidate)
+	}
+	if candidate.ReplacedPolicy != nil {
+		return e.applyReplacedPolicy(candidate)
 	}
 
 	if candidate.ExpiresByMaxAge(e.policy) {

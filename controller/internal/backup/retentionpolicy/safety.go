@@ -19,8 +19,7 @@ func PoliciesOf(
 	policies := map[string]backupstrategy.Retention{}
 	for i := range plans {
 		plan := &plans[i]
-		ref := plan.Spec.ApplicationRef
-		if !backupstrategy.IsEtcdApplication(ref) || ref.Name != application || !plan.DeletionTimestamp.IsZero() {
+		if !isPlanOf(plan, application) || !plan.DeletionTimestamp.IsZero() {
 			continue
 		}
 

@@ -30,8 +30,8 @@ type Exemption struct {
 
 // ExemptionOf returns why no retention rule applies to a Backup, or the zero value if the rules apply.
 //
-// A Backup is exempt if it is imported, or if its Plan is gone. A Backup of an earlier lineage is exempt until a user
-// releases that lineage.
+// A Backup is exempt if it is imported, or if its Plan is gone, unless that was a default Plan and has been replaced. A
+// Backup of an earlier lineage is exempt until a user releases that lineage.
 func (s Scope) ExemptionOf(backup *backupsv1alpha1.Backup) Exemption {
 	if backupsv1alpha1.IsImported(backup) || backupstrategy.KindOf(backup) == backupstrategy.FromFile {
 		return Exemption{Reason: backupsv1alpha1.ReasonNotAdopted}
@@ -46,7 +46,7 @@ func (s Scope) ExemptionOf(backup *backupsv1alpha1.Backup) Exemption {
 	}
 
 	planRef := backup.Spec.PlanRef
-	if planRef != nil && !s.hasPlan(planRef.Name, application) {
+	if planRef != nil && !s.hasPlan(planRef.Name, application) && !s.isOfReplacedPlan(backup) {
 		return Exemption{Reason: backupsv1alpha1.ReasonPlanNotFound, Subject: planRef.Name}
 	}
 	return Exemption{}
@@ -76,11 +76,14 @@ func (s Scope) ofRunningCluster(backup *backupsv1alpha1.Backup) bool {
 // hasPlan reports whether the named Plan exists and backs up the application.
 func (s Scope) hasPlan(name, application string) bool {
 	for i := range s.Plans {
-		ref := s.Plans[i].Spec.ApplicationRef
-		ofApplication := backupstrategy.IsEtcdApplication(ref) && ref.Name == application
-		if s.Plans[i].Name == name && ofApplication {
+		if s.Plans[i].Name == name && isPlanOf(&s.Plans[i], application) {
 			return true
 		}
 	}
 	return false
+}
+
+func isPlanOf(plan *backupsv1alpha1.Plan, application string) bool {
+	ref := plan.Spec.ApplicationRef
+	return backupstrategy.IsEtcdApplication(ref) && ref.Name == application
 }

@@ -134,9 +134,11 @@ func (l *listing) readItems(ctx context.Context, c client.Reader) ([]item, error
 		case backupstrategy.IsOfKubernetesStrategy(b):
 			items = append(items, newCozystackItem(b))
 		case backupstrategy.IsEtcdApplication(application):
-			// These two fields are most of a Backup's size, and are not needed.
+			// These two fields are most of a Backup's size. The second has the retention of a default Plan.
 			b.ManagedFields = nil
-			b.Status.UnderlyingResources = nil
+			if !b.IsOfDefaultPlan() {
+				b.Status.UnderlyingResources = nil
+			}
 			etcd := client.ObjectKey{Namespace: b.Namespace, Name: application.Name}
 			backupsByEtcd[etcd] = append(backupsByEtcd[etcd], *b)
 		}

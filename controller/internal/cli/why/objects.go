@@ -97,6 +97,9 @@ func (w *walker) describePlan(ctx context.Context, f *Finding, plan *backupsv1al
 	if plan.IsDerived() {
 		f.addDetail("It is a copy of Plan " + plan.NameToEdit() + ". Make any change there: an edit of the copy is reverted.")
 	}
+	if plan.IsDefault() {
+		f.addDetail("It is the etcd's default Plan, so an edit is reverted. A Plan of your own with a change log replaces it.")
+	}
 
 	// A restore or a request can cause a skipped run. So can the Plan's last job, which is explained below.
 	lastRun := kinds.Condition(plan.Status.Conditions, backupsv1alpha1.ConditionLastRun)

@@ -136,7 +136,7 @@ func (c *Controllers) findSharingPlan(
 	}
 	return nil, 0, fault.Terminalf(backupsv1alpha1.ReasonEtcdNotShared,
 		"application %q runs on the etcd of %s, which does not serve its descendants. "+
-			"Ask its owner to annotate the etcd's Plan with cozy-etcd.io/descendants.enabled=true%s",
+			"Ask its owner to give the etcd a Plan of their own, with the annotation cozy-etcd.io/descendants.enabled=true%s",
 		app.Name, ancestor, problem)
 }
 

@@ -15,6 +15,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -101,7 +102,10 @@ func (c *Controllers) addAutomaticReference(
 	}
 
 	reference := referenceTo(app, *source)
-	reference.Labels[backupsv1alpha1.LabelAutomatic] = "true"
+	// The default Plan of an own etcd stands in for the application's Plan, whose Backups stay as long as their sources.
+	if !source.OfDefaultPlan || !cozystack.IsOwnEtcd(app.ObjectKey, app.etcd) {
+		reference.Labels[backupsv1alpha1.LabelAutomatic] = "true"
+	}
 	if err := c.Create(ctx, reference); client.IgnoreAlreadyExists(err) != nil {
 		return nil, fmt.Errorf("create Backup %s: %w", client.ObjectKeyFromObject(reference), err)
 	}

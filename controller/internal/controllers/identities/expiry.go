@@ -57,7 +57,7 @@ func (cp *controlPlane) expires(backup *backupsv1alpha1.Backup) bool {
 		return spelling.IsTrue(backup.Annotations[backupsv1alpha1.AnnotationRestoreSucceeded])
 	}
 	isRun := kind == backupstrategy.Regular && retentionpolicy.IsRun(backup)
-	return isRun && slices.Contains(cp.identity.Retention.Plans, backup.Spec.PlanRef.Name)
+	return isRun && (backup.IsOfDefaultPlan() || slices.Contains(cp.identity.Retention.Plans, backup.Spec.PlanRef.Name))
 }
 
 // hasExpired reports whether the date and the notice period after it have passed.

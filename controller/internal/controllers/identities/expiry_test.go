@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -55,6 +56,16 @@ func TestTheDataOfADeletedApplicationExpireAfterANotice(t *testing.T) {
 	f.after(0)
 	require.Empty(t, f.matching(isLastBackup))
 	require.NotNil(t, f.identity("first"), "the other Backups need it")
+}
+
+func TestTheRunsOfAReplacedDefaultPlanExpireWithTheApplication(t *testing.T) {
+	f := newFixture(t, "14d")
+	const defaultPlan = "cozy-etcd-default-kubernetes-prod-etcd"
+	run := f.backup(f.snapshot("first", fmt.Sprint(defaultPlan, "-", f.now.Unix()/60)))
+	run.Spec.PlanRef = &corev1.LocalObjectReference{Name: defaultPlan}
+	require.NoError(t, f.Update(t.Context(), run))
+	f.deleteApplication("first")
+	require.Contains(t, f.expire(), run.Name)
 }
 
 func TestTheDateFollowsTheMaxAgeThatAppliedAtTheDeletion(t *testing.T) {

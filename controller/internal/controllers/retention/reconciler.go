@@ -79,7 +79,7 @@ func updateStatus(
 ) {
 	conditions := status.Conditions{List: &plan.Status.Conditions, Generation: plan.Generation}
 	setUnmanagedCondition(conditions, rc.unmanaged, planToEdit(plan))
-	setLogHeldCondition(conditions, rc.logHolder, planToEdit(plan))
+	setLogHeldCondition(conditions, rc.logHolder, planForSettings(plan))
 	if decision.Err != nil {
 		return
 	}

@@ -34,6 +34,14 @@ func (u unmanagedCounts) add(backup *backupsv1alpha1.Backup, exemption retention
 // planToEdit names the Plan that a user has to edit, in the messages of a Plan's conditions.
 func planToEdit(plan *backupsv1alpha1.Plan) string { return "Plan " + plan.NameToEdit() }
 
+// planForSettings is like planToEdit, for the annotations that a default Plan does not accept.
+func planForSettings(plan *backupsv1alpha1.Plan) string {
+	if plan.IsDefault() {
+		return "a Plan of your own"
+	}
+	return planToEdit(plan)
+}
+
 // describe returns the reason and message of the condition UnmanagedBackups. Both are empty if no Backup was counted.
 func (u unmanagedCounts) describe(plan string) (reason, message string) {
 	exemptions := slices.SortedFunc(maps.Keys(u), func(a, b retentionpolicy.Exemption) int {

@@ -651,3 +651,14 @@
     - status: {conditions: []}
     - {patch: {spec: {backupClassName: other}}, refused: *foreign}
     - {delete: true, refused: *foreign}
+
+- name: a default Plan that a tenant has edited
+  absent: true
+  object:
+    apiVersion: backups.cozystack.io/v1alpha1
+    kind: Plan
+    metadata: {namespace: tenant, name: cozy-etcd-default-etcd}
+    spec: {applicationRef: {kind: Postgres, name: etcd}, backupClassName: s3, schedule: {cron: "0 2 * * *"}}
+  writes:
+    - {by: administrator, create: {}}
+    - patch: {spec: {applicationRef: {kind: Etcd}}}
