@@ -74,6 +74,25 @@ func TestADecisionAboutOneEtcdChangesNoOther(t *testing.T) {
 	})
 }
 
+func TestARehearsalGetsNoDefaultPlansUntilTheRecovery(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		optedOut := func() bool {
+			namespace := &corev1.Namespace{}
+			require.NoError(t, c.Get(t.Context(), client.ObjectKey{Name: "a"}, namespace))
+			return backupsv1alpha1.AllowsUnprotected(namespace)
+		}
+		c.startProd()
+		c.mustRun(0, rehearseArgs)
+		require.True(t, optedOut())
+		c.write("a", prod)
+
+		refused := c.mustRun(command.ExitFailed, recoverAllArgs)
+		require.True(t, optedOut())
+		c.mustRun(0, c.advised(refused, planning.ReplaceData))
+		require.False(t, optedOut())
+	})
+}
+
 func TestARehearsalsDataAreNotTakenForTheRecovery(t *testing.T) {
 	withStandby(t, func(t *testing.T, c *fakeStandby) {
 		c.startProd()

@@ -20,7 +20,9 @@ import (
 // rebuildSteps bring back an application with its own etcd. They supply what the controller would have kept of a
 // deleted application, and its RestoreJob does the rest.
 func (s *session) rebuildSteps() []execution.Step {
-	return []execution.Step{s.releaseKey, s.importBackups, s.trustSigningKeys, s.restoreData, s.keepCurrent, noteRebuilt}
+	return []execution.Step{
+		s.releaseKey, s.optOutForRehearsal, s.importBackups, s.trustSigningKeys, s.restoreData, s.keepCurrent, noteRebuilt,
+	}
 }
 
 // createRebuildJob creates the RestoreJob of the application.

@@ -87,6 +87,7 @@ func (s *session) recoverAll(ctx context.Context, etcds []*execution.Etcd) error
 	})
 	err := s.removePrivateKey(ctx)
 	starting.Wait()
+	s.endOptOutOfRehearsal(ctx, etcds)
 	if s.Full {
 		s.fullSteps.Finish(ctx, etcds)
 	}
@@ -141,6 +142,7 @@ func (s *session) recoverEtcd(ctx context.Context, t *execution.Etcd) error {
 	steps := []execution.Step{
 		s.createNamespace,
 		s.releaseKey,
+		s.optOutForRehearsal,
 		s.importBackups,
 		s.trustSigningKeys,
 		s.restoreKeys,
