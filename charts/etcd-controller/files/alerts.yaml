@@ -74,12 +74,11 @@
   annotations:
     summary: >-
       Members or API servers of etcd {{ $labels.namespace }}/{{ $labels.application }} still trust a previous CA certificate
-- alert: EtcdUnprotected # the second metric is absent if the etcd was never backed up, is scaled to zero or is uninstalled
+- alert: EtcdUnprotected # a deleted application's etcd has the protection Retained
   by: [namespace, application, protection]
-  warmUp: true
   expr: |
-    cozy_etcd_protection_status{health!="Missing", protection=~"NoBackup|NotRestorable|NoPlan|PlanNotReady|Overdue"}
-      and on (namespace, application) cozy_etcd_last_successful_backup_timestamp_seconds
+    cozy_etcd_protection_status{health!~"Missing|ScaledToZero", protection=~"NoBackup|NotRestorable|NoPlan|PlanNotReady|Overdue"}
+      unless on (namespace) cozy_etcd_unprotected_allowed
   for: 1h
   labels: {severity: warning}
   annotations:
@@ -106,6 +105,7 @@
   expr: |
     time() - (cozy_etcd_cluster_created_timestamp_seconds and cozy_etcd_cluster_members_desired > 0) > 26 * 3600
       unless on (namespace, application) cozy_etcd_last_successful_backup_timestamp_seconds
+      unless on (namespace) cozy_etcd_unprotected_allowed
   for: 15m
   labels: {severity: warning}
   annotations:
@@ -113,7 +113,9 @@
 - alert: EtcdBackupTooOld # for daily Plans
   by: [namespace, application]
   warmUp: true
-  expr: time() - max by (namespace, application) (cozy_etcd_last_successful_backup_timestamp_seconds) > 26 * 3600
+  expr: |
+    time() - max by (namespace, application) (cozy_etcd_last_successful_backup_timestamp_seconds) > 26 * 3600
+      unless on (namespace) cozy_etcd_unprotected_allowed
   for: 15m
   labels: {severity: warning}
   annotations:

@@ -2,7 +2,7 @@
 rule_files: [etcd-controller.yaml]
 evaluation_interval: 1m
 tests:
-  - name: an etcd alerts from 26 hours after its creation until its first backup, unless it is scaled to zero
+  - name: an etcd alerts from 26 hours after its creation until its first backup, unless it is scaled to zero or opted out
     interval: 5m
     input_series:
       - &leader {series: cozy_etcd_leader_since_timestamp_seconds, values: '-3600x400'} # it started before the test
@@ -12,6 +12,9 @@ tests:
       - {series: 'cozy_etcd_cluster_members_desired{namespace="a", application="etcd"}', values: '3x400'}
       - {series: 'cozy_etcd_cluster_members_desired{namespace="backed-up", application="etcd"}', values: '3x400'}
       - {series: 'cozy_etcd_cluster_members_desired{namespace="zero", application="etcd"}', values: '0x400'}
+      - {series: 'cozy_etcd_cluster_created_timestamp_seconds{namespace="opted-out", application="etcd"}', values: '0x400'}
+      - {series: 'cozy_etcd_cluster_members_desired{namespace="opted-out", application="etcd"}', values: '3x400'}
+      - {series: 'cozy_etcd_unprotected_allowed{namespace="opted-out"}', values: '1x400'}
       - {series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="a", application="etcd"}', values: '_x336 100800x64'}
       - {series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="backed-up", application="etcd"}', values: '60x400'}
     alert_rule_test:
@@ -28,6 +31,8 @@ tests:
   - name: an old backup alerts until the next one, across a change of the leader
     interval: 5m
     input_series:
+      - {series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="opted-out", application="etcd"}', values: '0x400'}
+      - {series: 'cozy_etcd_unprotected_allowed{namespace="opted-out"}', values: '1x400'}
       - *leader
       - {series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="a", application="etcd", pod="old"}', values: '0x322 stale'}
       - series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="a", application="etcd", pod="new"}'

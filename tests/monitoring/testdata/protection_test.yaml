@@ -20,15 +20,18 @@ tests:
               summary: "etcd a/etcd has been unhealthy for 15 minutes: Degraded"
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdunhealthy
       - {alertname: EtcdUnhealthy, eval_time: 22m}
-  - name: an unprotected etcd alerts after an hour, unless it was never backed up
+  - name: an unprotected etcd alerts after an hour, unless it is opted out, at zero replicas or deleted
     interval: 1m
     input_series:
       - *leader
       - {series: 'cozy_etcd_protection_status{namespace="a", application="etcd", health="Healthy", protection="Overdue"}', values: '1x70'}
-      - {series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="a", application="etcd"}', values: '0x70'}
       - {series: 'cozy_etcd_protection_status{namespace="b", application="etcd", health="Healthy", protection="NoBackup"}', values: '1x70'}
       - {series: 'cozy_etcd_protection_status{namespace="c", application="etcd", health="Healthy", protection="Protected"}', values: '1x70'}
-      - {series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="c", application="etcd"}', values: '0x70'}
+      - {series: 'cozy_etcd_protection_status{namespace="d", application="etcd", health="Healthy", protection="NoPlan"}', values: '1x70'}
+      - {series: 'cozy_etcd_unprotected_allowed{namespace="d"}', values: '1x70'}
+      - {series: 'cozy_etcd_protection_status{namespace="e", application="etcd", health="ScaledToZero", protection="NoBackup"}', values: '1x70'}
+      - {series: 'cozy_etcd_protection_status{namespace="f", application="etcd", health="Deleted", protection="Retained"}', values: '1x70'}
+      - {series: 'cozy_etcd_protection_status{namespace="g", application="etcd", health="Missing", protection="NoPlan"}', values: '1x70'}
     alert_rule_test:
       - {alertname: EtcdUnprotected, eval_time: 59m}
       - alertname: EtcdUnprotected
@@ -38,6 +41,11 @@ tests:
               service: cozy-etcd, exported_instance: a/etcd/Overdue}
             exp_annotations:
               summary: "etcd a/etcd has been unprotected for an hour: Overdue"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdunprotected
+          - exp_labels: {severity: warning, namespace: b, application: etcd, protection: NoBackup,
+              service: cozy-etcd, exported_instance: b/etcd/NoBackup}
+            exp_annotations:
+              summary: "etcd b/etcd has been unprotected for an hour: NoBackup"
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdunprotected
 
   - name: an unavailable etcd pages

@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -27,6 +28,8 @@ var (
 		"namespace", "application", "health", "protection")
 	problem = newDesc("problem", "Something that an EtcdProtection lists as needing attention. Always 1.",
 		"namespace", "application", "area", "reason", "warning")
+	unprotectedAllowed = newDesc("unprotected_allowed", "A namespace that is opted out of protection. Always 1.",
+		"namespace")
 )
 
 func (o *objects) collectClusters(emit emitFunc) {
@@ -74,6 +77,16 @@ func (o *objects) collectProtections(emit emitFunc) {
 				reported[key] = true
 				emit(problem, 1, p.Namespace, p.Name, key.area, key.reason, key.warning)
 			}
+		}
+	}
+}
+
+// +kubebuilder:rbac:groups="",resources=namespaces,verbs=list;watch
+
+func (o *objects) collectOptOuts(emit emitFunc) {
+	for i := range o.namespaces.Items {
+		if namespace := &o.namespaces.Items[i]; backupsv1alpha1.AllowsUnprotected(namespace) {
+			emit(unprotectedAllowed, 1, namespace.Name)
 		}
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/metadata"
@@ -82,7 +84,7 @@ func (*Collector) Describe(descriptions chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		clusterCreated, membersDesired, membersReady,
 		requestCount, requestFailed, requestProposed, requestProgress,
-		gitOpsStatus, scaledToZero, autoscalerShortage, protectionStatus, problem,
+		gitOpsStatus, scaledToZero, autoscalerShortage, protectionStatus, problem, unprotectedAllowed,
 		lastFailedBackup, lastFailedRestore, planLastRunLost, leaderSince,
 	} {
 		descriptions <- d
@@ -116,6 +118,7 @@ func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
 	o.collectGitOps(emit)
 	o.collectAutoscalers(emit)
 	o.collectProtections(emit)
+	o.collectOptOuts(emit)
 	o.collectControlPlanes(emit)
 }
 
@@ -129,6 +132,7 @@ func newDesc(name, help string, labels ...string) *prometheus.Desc {
 // objects are the input of one scrape. They share their memory with the cache, and must not be modified.
 type objects struct {
 	clusters      unstructured.UnstructuredList
+	namespaces    metav1.PartialObjectMetadataList
 	plans         backupsv1alpha1.PlanList
 	backupJobs    backupsv1alpha1.BackupJobList
 	restores      backupsv1alpha1.RestoreJobList
@@ -142,12 +146,14 @@ type objects struct {
 func (c *Collector) read(ctx context.Context) (*objects, error) {
 	o := &objects{}
 	o.clusters.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdClusterList"))
+	o.namespaces.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("NamespaceList"))
 	if c.controlPlanes != nil {
 		o.controlPlanes = c.controlPlanes.List()
 	}
 
 	wantedLists := map[client.ObjectList]bool{
 		&o.clusters:    true,
+		&o.namespaces:  true,
 		&o.backupJobs:  true,
 		&o.restores:    true,
 		&o.requests:    c.Ops,

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	toolscache "k8s.io/client-go/tools/cache"
@@ -127,6 +128,11 @@ func TestProtections(t *testing.T) {
 	p.Status.Attention = []protectionv1alpha1.Problem{down, down}
 	assert.Equal(t, []string{"etcd,ControlPlaneDown,a,Protected 1"}, scrape(t, "protection_status", p, declared))
 	assert.Equal(t, []string{"etcd,Service,a,ControlPlaneDown,false 1"}, scrape(t, "problem", p, declared))
+}
+
+func TestOptOuts(t *testing.T) {
+	optedOut := &corev1.Namespace{Name: "a", Annotations: map[string]string{"cozy-etcd.io/allow-unprotected": "true"}}
+	assert.Equal(t, []string{"a 1"}, scrape(t, "unprotected_allowed", optedOut, &corev1.Namespace{Name: "b"}))
 }
 
 func TestClusters(t *testing.T) {
