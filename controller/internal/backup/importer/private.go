@@ -87,12 +87,18 @@ func (i *Item) isEncrypted() bool {
 	return i.mirrored == nil && i.namespaceUID != ""
 }
 
-// checkIdentity returns a terminal error if the item is encrypted, and the store's Secret does not decrypt it.
+// checkIdentity refuses an encrypted item that the store's Secret does not decrypt.
 func (inv *Inventory) checkIdentity(ctx context.Context, item *Item) error {
 	if !item.isEncrypted() || inv.Private == nil {
 		return nil
 	}
-	return inv.Private.CheckIdentity(ctx, item.Key)
+	err := inv.Private.CheckIdentity(ctx, item.Key)
+	if errors.Is(err, private.ErrWrongIdentity) {
+		item.refuse("%v: add the identity that encrypted it to the key %s of %s",
+			private.ErrWrongIdentity, private.IdentityKey, inv.Private.Config.CredentialsFrom)
+		return nil
+	}
+	return err
 }
 
 // decryptDocument decrypts the recovery document of an encrypted item. It uses only the store's identities, whose public

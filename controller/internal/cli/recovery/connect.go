@@ -60,9 +60,8 @@ func connect(ctx context.Context, env *command.Env, o *planning.Options) (*sessi
 			return nil, err
 		}
 	}
-	if o.Credentials != "" && s.Staging.Private() {
-		return nil, command.Errorf(command.ExitUsage,
-			"strategy %s has a private store, whose key no tenant needs: leave out --credentials", s.Staging.Strategy.Name)
+	if err := s.checkPrivateStaging(ctx); err != nil {
+		return nil, err
 	}
 	if err := s.loadChangeLogKeys(ctx); err != nil {
 		return nil, err
@@ -96,6 +95,23 @@ func (s *session) loadStagingCredentials(ctx context.Context) error {
 	}
 	s.StagingCredentials = creds
 	return nil
+}
+
+// checkPrivateStaging checks that the controller has the Secret of the staging class, if that class's store is private.
+func (s *session) checkPrivateStaging(ctx context.Context) error {
+	if !s.Staging.Private() {
+		return nil
+	}
+	if s.Credentials != "" {
+		return command.Errorf(command.ExitUsage,
+			"strategy %s has a private store, whose key no tenant needs: leave out --credentials", s.Staging.Strategy.Name)
+	}
+	// All etcds of a private strategy have the same Secret.
+	folder, err := s.Staging.For("tenant", "etcd")
+	if err == nil {
+		_, _, err = credentials.ReadPrivate(ctx, s.client, s.ControllerNamespace, folder)
+	}
+	return err
 }
 
 // openSource opens the mirror or the bucket. A mirror has its own credentials but needs a class, and a bucket has a

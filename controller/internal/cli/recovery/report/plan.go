@@ -18,8 +18,11 @@ import (
 
 // PrintPlan prints what the user is asked to confirm.
 func (r *Report) PrintPlan() {
-	r.Notef("Plan: recover %s from %s. Restores are staged in the store of BackupClass %s.\n",
-		r.countSubjects(), r.DescribeSource(), cmp.Or(r.StagingClass, r.Class))
+	staging := " Restores are staged in the store of BackupClass " + cmp.Or(r.StagingClass, r.Class) + "."
+	if r.FromPrivateStore && !r.Rehearse {
+		staging = ""
+	}
+	r.Notef("Plan: recover %s from %s.%s\n", r.countSubjects(), r.DescribeSource(), staging)
 	if r.FromMirror() {
 		r.Notef("During the restores, the controller has the private key in Secret %s.\n", r.PrivateKeySecret)
 	}
