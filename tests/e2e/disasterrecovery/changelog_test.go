@@ -36,7 +36,7 @@ func writeAfterLastBackup(t *testing.T, tenant *harness.Tenant) {
 	written, err := etcd.Get(ctx, "/later")
 	require.NoError(t, err)
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		keys, err := tenant.S3.List(ctx, "example/"+tenant.Namespace+"/etcd/changelog/")
+		keys, err := tenant.S3.List(ctx, "example/"+tenant.Namespace+"/etcd/")
 		require.NoError(c, err)
 		require.Contains(c, strings.Join(keys, " "), fmt.Sprintf("-%019d.", written.Header.Revision))
 	}, stepTimeout, harness.Poll)
