@@ -123,12 +123,16 @@ func TestRestoresFromAPrivateStore(t *testing.T) {
 	for _, name := range dead {
 		require.NoError(t, platform.Operator.KillMember(class, name))
 	}
-	recovery := &opsv1alpha1.EtcdOpsRequest{Namespace: class, Name: "recovery", Spec: opsv1alpha1.EtcdOpsRequestSpec{
-		ClusterRef: corev1.LocalObjectReference{Name: harness.ReleaseName},
-		Type:       opsv1alpha1.RecoverFromQuorumLoss, Member: members.Items[2].Name, BackupClassName: class,
-	}}
-	require.NoError(t, tenant.Client.Create(ctx, recovery))
-	require.NoError(t, tenant.Await(ctx, recovery.Name, recovery, 4*time.Minute, func() bool { return recovery.Status.Phase.Terminal() }))
+	var recovery *opsv1alpha1.EtcdOpsRequest
+	require.EventuallyWithT(t, func(t *assert.CollectT) { // It is denied until the survivor has noticed the loss.
+		recovery = &opsv1alpha1.EtcdOpsRequest{Namespace: class, GenerateName: "recovery-", Spec: opsv1alpha1.EtcdOpsRequestSpec{
+			ClusterRef: corev1.LocalObjectReference{Name: harness.ReleaseName},
+			Type:       opsv1alpha1.RecoverFromQuorumLoss, Member: members.Items[2].Name, BackupClassName: class,
+		}}
+		require.NoError(t, tenant.Client.Create(ctx, recovery))
+		require.NoError(t, tenant.Await(ctx, recovery.Name, recovery, 4*time.Minute, func() bool { return recovery.Status.Phase.Terminal() }))
+		require.NotEqual(t, opsv1alpha1.Denied, recovery.Status.Phase, recovery.Status.Message)
+	}, 5*time.Minute, 2*time.Second)
 	require.Equal(t, opsv1alpha1.Successful, recovery.Status.Phase, recovery.Status.Message)
 	requireKeys(latest)
 	requireClaimsReleased(t, tenant)
