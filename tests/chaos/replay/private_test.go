@@ -1,9 +1,14 @@
 package replay
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/crash"
+	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
 )
 
 // With a private store, a Replace stages on claims, and the controller takes the safety snapshot.
@@ -21,6 +26,19 @@ func TestPrivateStoreDisturbedAtEachWrite(t *testing.T) {
 			if d.name != liveOne.name {
 				require.Contains(t, want.writes, "POST persistentvolumeclaims")
 			}
+			if d.name == restore.name && !points.All() { // or else they have run
+				p.disturb(t, d, want, killsAtClaims(want.writes))
+			}
 		})
 	}
+}
+
+// killsAtClaims returns a kill after each write to a temporary claim or to its Pod.
+func killsAtClaims(writes []string) (kills []disturbance) {
+	for _, at := range points.Of(writes) {
+		if strings.Contains(at.Write, " persistentvolumeclaims") || strings.Contains(at.Write, backupsv1alpha1.StagingClaimPrefix) {
+			kills = append(kills, disturbance{mode: crash.Kill, at: at})
+		}
+	}
+	return kills
 }
