@@ -227,9 +227,9 @@ backupClass:
   # Its name, which tenants pick in Cozystack's dashboard. A second class, NAME-shared, adds `descendants.enabled`.
   # @schema {"pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$", "maxLength": 253}
   name: cozy-etcd
-  # Name of the Etcd strategy. The default is Cozystack's, with the platform's bucket.
-  # @schema {"pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$", "maxLength": 253}
-  strategy: cozy-default-etcd
+  # Name of the Etcd strategy, which `enabled` requires. Cozystack's `cozy-default-etcd` stores snapshots unencrypted, under a key that all tenants share.
+  # @schema {"pattern": "^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$", "maxLength": 253}
+  strategy: ""
   # [Parameters](../../docs/reference/settings.md#backupclass-parameters) for both kinds, such as `retention.maxAge: 14d`. Values need no quotes.
   # @type map
   # @schema {"additionalProperties": {"type": ["string", "number", "boolean", "null"]}}

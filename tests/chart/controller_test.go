@@ -245,6 +245,7 @@ func TestControllerRejectsInvalidValues(t *testing.T) {
 		"tolerations: [{key: a, value: true}]":            "/tolerations/0/value",
 		"tolerations: [null]":                             "/tolerations/0",
 		"tolerations: [{Key: a}]":                         "'Key'",
+		"backupClass: {enabled: true}":                    "backupClass.strategy is empty",
 		"priorityClassName: Bad_Name":                     "'Bad_Name'",
 		"serviceMonitor: {enabled: maybe}":                "/serviceMonitor/enabled",
 		"affinity: {nodeAffinity: {required: {}}}":        "'required'",

@@ -21,7 +21,7 @@ spec:
       strategyRef:
         apiGroup: strategy.backups.cozystack.io
         kind: Etcd
-        name: {{ required "backupClass.strategy is not set" $class.strategy | quote }}
+        name: {{ required "backupClass.strategy is empty: set the name of an Etcd strategy. To keep the former default, with the S3 key that all tenants share, set cozy-default-etcd" $class.strategy | quote }}
       {{- with include "etcd-controller.strings" (merge dict $more ($class.parameters | default dict)) | trim }}
       parameters:
         {{- . | nindent 8 }}
