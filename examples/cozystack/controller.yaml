@@ -36,8 +36,6 @@ spec:
     controller:
       plans: false # Cozystack's backup-controller creates the BackupJobs of Plans
       operatorDeployment: cozy-etcd-operator/etcd-operator-controller-manager # no restore deletes an etcd while it is down
-      # Each namespace with an etcd has its own S3 key. Create such a Secret for each of them.
-      dedicatedCredentialsSource: cozy-etcd-system/etcd-bucket-{namespace}
     backupClass:
       enabled: true
       strategy: etcd-dedicated # from dedicated-bucket.yaml

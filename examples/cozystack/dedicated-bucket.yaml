@@ -1,19 +1,21 @@
-# The strategy of a bucket that holds only etcd backups. Fill it in, and apply it before the package.
+# The strategy of a private store: a bucket for etcd backups only, which are encrypted, and whose key no tenant gets.
+# Fill it in, create its Secret, and apply it before the package. See docs/guides/cozystack.md.
 apiVersion: strategy.backups.cozystack.io/v1alpha1
 kind: Etcd
 metadata:
   name: etcd-dedicated
+  annotations:
+    cozy-etcd.io/private-store: etcd-store # the same name as in credentialsSecretRef
 spec:
   template:
     destination:
       s3:
         endpoint: https://s3.example.com
         bucket: etcd-backups
-        # Give each cluster that uses this bucket another first folder. Each owner's S3 key is limited to the second.
+        # Give each cluster that uses this bucket another first folder.
         key: "production/{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/"
         region: us-east-1
         forcePathStyle: true
-        # The controller copies each owner's Secret of controller.dedicatedCredentialsSource under this name, and overwrites older copies.
-        # A strategy with other credentials, such as that of a rehearsal, needs another name.
+        # In the controller's namespace, with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and identity.
         credentialsSecretRef:
-          name: cozy-etcd-bucket-creds
+          name: etcd-store

@@ -1,5 +1,5 @@
 # The controller and its BackupClass as a Cozystack package. A release has this file as cozystack-package.yaml, with its registry and
-# version filled in. Apply dedicated-bucket.yaml first. See docs/guides/cozystack.md.
+# version filled in. Apply dedicated-bucket.yaml, and create its Secret, first. See docs/guides/cozystack.md.
 apiVersion: source.toolkit.fluxcd.io/v1
 kind: OCIRepository
 metadata:
@@ -57,8 +57,7 @@ spec:
         controller:
           plans: false # Cozystack's backup-controller creates the BackupJobs of Plans
           operatorDeployment: cozy-etcd-operator/etcd-operator-controller-manager # no restore deletes an etcd while it is down
-          # Each namespace with an etcd has its own S3 key. Create such a Secret for each of them.
-          dedicatedCredentialsSource: cozy-etcd-system/etcd-bucket-{namespace}
+          defaultPlanClass: cozy-etcd # each etcd that a control plane uses gets a Plan, unless it has one
         backupClass:
           enabled: true
           strategy: etcd-dedicated # from dedicated-bucket.yaml

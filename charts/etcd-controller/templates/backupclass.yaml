@@ -11,7 +11,7 @@ metadata:
   labels:
     {{- include "etcd-controller.labels" $ | nindent 4 }}
   annotations:
-    # Tenants' Plans refer to it. After an uninstall, Cozystack's built-in driver continues those of etcds.
+    # Tenants' Plans refer to it. After an uninstall, Cozystack's built-in driver continues those of etcds, unless the store is private.
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false
 spec:

@@ -41,6 +41,7 @@ func TestAlongsideTheBuiltInDriver(t *testing.T) {
 	requireBacksUp(t, tenant)
 	requireOtherKindsIgnored(t, tenant)
 	requireRestores(t, tenant)
+	requireSwitchesToThePrivateStore(t, e, tenant)
 }
 
 // install follows the steps of the README in order.

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -22,13 +23,17 @@ import (
 
 const packageClass = "cozy-etcd"
 
-// installPackage stands in for Cozystack's operator. It installs the HelmRelease of controller.yaml with the Package's values.
+// installPackage stands in for Cozystack's operator. It installs the HelmRelease of controller.yaml with the Package's values,
+// and with a key for each owner, as before the Package had a private store.
 func installPackage(t *testing.T, e *cozystack.Platform) {
 	t.Helper()
 	ctx := t.Context()
 	root, err := env.Root()
 	require.NoError(t, err)
-	provideBucket(t, e, root)
+	strategy := exampleStrategy(t, e, root)
+	strategy.SetAnnotations(nil)
+	require.NoError(t, unstructured.SetNestedField(strategy.Object, "cozy-etcd-bucket-creds", s3Field("credentialsSecretRef", "name")...))
+	require.NoError(t, e.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(strategy), client.FieldOwner("kubectl")))
 	packaged, err := harness.Example(root, "cozystack", "package.yaml")
 	require.NoError(t, err)
 	source := packaged[1]
@@ -45,6 +50,9 @@ func installPackage(t *testing.T, e *cozystack.Platform) {
 	for name := range common {
 		require.Subset(t, values[name], common[name])
 	}
+	require.Subset(t, values["controller"], map[string]any{"defaultPlanClass": packageClass})
+	const ownersKeys = "cozy-etcd-system/etcd-bucket-{namespace}"
+	require.NoError(t, unstructured.SetNestedField(values, ownersKeys, "controller", "dedicatedCredentialsSource"))
 	require.NoError(t, unstructured.SetNestedMap(release.Object, values, "spec", "values"))
 	for _, o := range plain {
 		require.NoError(t, e.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(o), client.FieldOwner("kubectl")))
@@ -71,15 +79,51 @@ func installPackage(t *testing.T, e *cozystack.Platform) {
 	require.Equal(t, "true", class.Spec.Strategies[0].Parameters["descendants.enabled"])
 }
 
-// provideBucket applies the strategy of the dedicated bucket, with the environment's store filled in.
-func provideBucket(t *testing.T, e *cozystack.Platform, root string) {
+func s3Field(path ...string) []string {
+	return append([]string{"spec", "template", "destination", "s3"}, path...)
+}
+
+// exampleStrategy returns the strategy of the dedicated bucket, with the environment's store filled in.
+func exampleStrategy(t *testing.T, e *cozystack.Platform, root string) *unstructured.Unstructured {
 	t.Helper()
 	objects, err := harness.Example(root, "cozystack", "dedicated-bucket.yaml")
 	require.NoError(t, err)
 	for field, value := range map[string]string{"endpoint": e.S3.Endpoint, "bucket": e.S3.Bucket} {
-		require.NoError(t, unstructured.SetNestedField(objects[0].Object, value, "spec", "template", "destination", "s3", field))
+		require.NoError(t, unstructured.SetNestedField(objects[0].Object, value, s3Field(field)...))
 	}
-	require.NoError(t, e.Client.Create(t.Context(), objects[0]))
+	return objects[0]
+}
+
+// requireSwitchesToThePrivateStore applies the example's strategy, and backs up without the owner's key.
+func requireSwitchesToThePrivateStore(t *testing.T, e *cozystack.Platform, tenant *harness.Tenant) {
+	t.Helper()
+	ctx := t.Context()
+	identity, err := age.GenerateX25519Identity() //nolint:staticcheck // X25519 keys stay valid
+	require.NoError(t, err)
+	require.NoError(t, e.Client.Create(ctx, &corev1.Secret{
+		Namespace: "cozy-etcd-system", Name: "etcd-store",
+		StringData: map[string]string{
+			"AWS_ACCESS_KEY_ID": e.S3.AccessKey, "AWS_SECRET_ACCESS_KEY": e.S3.SecretKey, "identity": identity.String(),
+		},
+	}))
+	strategy := client.ApplyConfigurationFromUnstructured(exampleStrategy(t, e, tenant.Root))
+	require.NoError(t, e.Client.Apply(ctx, strategy, client.FieldOwner("kubectl")))
+	require.Eventually(t, func() bool {
+		switched := &strategyv1alpha1.Etcd{}
+		err := e.Client.Get(ctx, client.ObjectKey{Name: "etcd-dedicated"}, switched)
+		return err == nil && meta.IsStatusConditionTrue(switched.Status.Conditions, "Private")
+	}, time.Minute, harness.Poll)
+	require.NoError(t, e.Client.Delete(ctx, &corev1.Secret{Namespace: "cozy-etcd-system", Name: "etcd-bucket-" + tenant.Namespace}))
+
+	job := &backupsv1alpha1.BackupJob{Namespace: tenant.Namespace, Name: "private"}
+	job.Spec.BackupClassName = packageClass
+	job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
+	require.NoError(t, e.Client.Create(ctx, job))
+	_, err = tenant.AwaitBackup(ctx, job.Name, time.Minute)
+	require.NoError(t, err)
+	backup := &backupsv1alpha1.Backup{}
+	require.NoError(t, e.Client.Get(ctx, client.ObjectKeyFromObject(job), backup))
+	require.Contains(t, backup.Status.Artifact.URI, ".zst.age")
 }
 
 // requireOwnerNeedsItsKey checks that a tenant is not backed up with another's key, and then gives it its own.
