@@ -59,13 +59,19 @@ func (rc *reconcileContext) deleteAll(ctx context.Context) error {
 	return rc.deleteBackup(ctx)
 }
 
-// checkIdentity keeps a Backup intact and usable while the private store's Secret cannot decrypt it.
+// checkIdentity keeps a Backup intact and usable while the private store's Secret cannot decrypt it, or its successor.
+// A successor that was verified with an identity which is gone now replaces nothing.
 func (rc *reconcileContext) checkIdentity(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	if rc.successorSource.Private {
+		if err := rc.Objects.CheckRemovable(ctx, rc.backup.Namespace, rc.successorSource); err != nil {
+			return fmt.Errorf("the newer Backup %q cannot be read: %w", rc.successor.Name, err)
+		}
+	}
 	if !rc.source.Private {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
 	return rc.Objects.CheckRemovable(ctx, rc.backup.Namespace, rc.source)
 }
 

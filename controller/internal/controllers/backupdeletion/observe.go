@@ -35,8 +35,8 @@ type reconcileContext struct {
 	cluster *unstructured.Unstructured
 	// successor is the newer Backup that retention's mark names, or nil.
 	successor *backupsv1alpha1.Backup
-	// source is the Backup's object in S3.
-	source location.Source
+	// source is the Backup's object in S3, and successorSource is that of the successor.
+	source, successorSource location.Source
 	// versionsLeft is set if the object was deleted, but the store has kept some of its versions.
 	versionsLeft *store.HiddenError
 }
@@ -121,7 +121,7 @@ func (rc *reconcileContext) locate(ctx context.Context) error {
 	if err != nil || rc.successor == nil {
 		return err
 	}
-	if _, err := rc.Sources.Source(ctx, rc.successor); err != nil {
+	if rc.successorSource, err = rc.Sources.Source(ctx, rc.successor); err != nil {
 		return fmt.Errorf("the newer Backup %q cannot be restored. To restore this one, first run "+
 			"\"kubectl -n %s annotate --overwrite backups.backups.cozystack.io/%s %s=false\". Cause: %w",
 			rc.successor.Name, rc.backup.Namespace, rc.backup.Name, backupsv1alpha1.AnnotationRemove, err)
