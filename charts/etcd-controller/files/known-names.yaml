@@ -60,6 +60,7 @@ annotations:
 - identity
 - image-digest
 - imported
+- inherited-folders
 - isolate-control-planes
 - keep-reason
 - kept-by
@@ -84,6 +85,7 @@ annotations:
 - parameters
 - pod-missing
 - prior-reclaim-policy
+- private-store
 - probe
 - proof
 - rebuilding
@@ -133,6 +135,7 @@ annotations:
 - source-namespace
 - source-proof
 - source-uid
+- staging-claim
 - strategy
 - successor
 - suspended-by
