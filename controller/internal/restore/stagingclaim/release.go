@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumes"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
 // +kubebuilder:rbac:groups="",resources=persistentvolumeclaims;persistentvolumes,verbs=patch
@@ -30,6 +31,17 @@ const MembersForRestart = 3
 // The first member's Pod mounts its claim for as long as it exists, and could not start again with a claim that is being
 // deleted. So that Pod becomes the claim's owner, and the garbage collector deletes the claim after it.
 func (c *Claims) Release(ctx context.Context, cluster client.ObjectKey, job types.UID) error {
+	// After an error, the claims would use the tenant's quota until the next periodic sweep.
+	const attempts = 4
+	for attempt := 1; ; attempt++ {
+		err := c.release(ctx, cluster, job)
+		if err == nil || attempt == attempts || !backoff.Sleep(ctx, pollInterval<<attempt) {
+			return err
+		}
+	}
+}
+
+func (c *Claims) release(ctx context.Context, cluster client.ObjectKey, job types.UID) error {
 	if err := c.deleteWriter(ctx, cluster.Namespace, job); err != nil {
 		return err
 	}
