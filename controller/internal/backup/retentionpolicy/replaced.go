@@ -41,8 +41,8 @@ func (e *evaluator) applyReplacedPolicy(run Candidate) Verdict {
 		policy := *run.ReplacedPolicy
 		e.replaced = &evaluator{policy: policy, plan: run.Plan, now: e.now, periods: periodsOf(policy)}
 		// The runs that the Plan would have taken since then count towards its limits. They are no successors.
-		for missed := e.now.Sub(run.TakenAt) / defaultInterval; missed > 0; missed-- {
-			e.replaced.countGoodRun(Candidate{TakenAt: run.TakenAt.Add(missed * defaultInterval)})
+		for missed := int(e.now.Sub(run.TakenAt) / defaultInterval); missed > 0; missed-- {
+			e.replaced.countGoodRun(Candidate{TakenAt: run.TakenAt.Add(time.Duration(missed) * defaultInterval)})
 		}
 		e.replaced.nextRun = run.TakenAt.Add(defaultInterval)
 	}

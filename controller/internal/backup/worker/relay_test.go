@@ -92,7 +92,8 @@ func TestTheRelayServesLongObjectsAndListings(t *testing.T) {
 		listed++
 	}
 	require.Equal(t, bucket.objects, listed)
-	for range client.List(t.Context(), prefix) {
+	for _, err := range client.List(t.Context(), prefix) {
+		require.NoError(t, err)
 		break
 	}
 	require.Empty(t, r.streams)
