@@ -1,6 +1,7 @@
 package crash
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -70,8 +71,14 @@ func TestDifferenceCountsIdenticalObjects(t *testing.T) {
 }
 
 func TestTheOrderOfRestoredSubjectsIsNoise(t *testing.T) {
+	const uid = "0a000000-0000-0000-0000-000000000000"
 	const at = `\":\"2027-01-09T12:00:00Z\"`
-	early := `{\"0a000000-0000-0000-0000-000000000000` + at + `,\"etcd` + at + `}`
-	late := `{\"etcd` + at + `,\"fa000000-0000-0000-0000-000000000000` + at + `}`
-	require.Equal(t, Normalize(early), Normalize(late))
+	annotations := func(subjects ...string) string {
+		times := `{\"` + strings.Join(subjects, at+`,\"`) + at + `}`
+		return Normalize(`"` + strings.Join(subjects, ",") + `" ` + times)
+	}
+	require.Equal(t, annotations("etcd", uid), annotations(uid, "etcd"))
+	require.Equal(t, annotations("etcd", uid, uid), annotations(uid, "etcd", uid))
+	require.Equal(t, annotations("etcd", uid, uid), annotations(uid, uid, "etcd"))
+	require.NotEqual(t, annotations("etcd", uid), annotations(uid, "etcd", uid))
 }

@@ -23,9 +23,9 @@ var noise = []struct {
 	{regexp.MustCompile(`"labels":{"cozy-etcd\.io/finished":"<uid>"},`), ""},
 	{regexp.MustCompile(`,"cozy-etcd\.io/finished":"<uid>"`), ""},
 	{regexp.MustCompile(`[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+Z`), "<time>"},
-	// What was restored is sorted by name, and a control plane's UID can come before or after "etcd".
-	{regexp.MustCompile(`(\\"<uid>\\":\\"<time>\\"),(\\"etcd\\":\\"<time>\\")`), "$2,$1"},
-	{regexp.MustCompile(`"<uid>,etcd"`), `"etcd,<uid>"`},
+	// What was restored is sorted by name, and each control plane's UID can come before or after "etcd".
+	{regexp.MustCompile(`((?:,?\\"<uid>\\":\\"<time>\\")+),(\\"etcd\\":\\"<time>\\")`), "$2,$1"},
+	{regexp.MustCompile(`"(<uid>(?:,<uid>)*),etcd\b`), `"etcd,$1`},
 	{regexp.MustCompile(`[0-9]{8}-[0-9]{6}-[0-9a-f]{4}\b`), "<time>-<id>"},
 	{regexp.MustCompile(`sha256:[0-9a-f]{64}`), "<sha256>"},
 	{regexp.MustCompile(`\b[0-9a-f]{64}\b`), "<sha256>"},
