@@ -100,6 +100,11 @@ func (p controlPlane) configMapsThroughService() corev1client.ConfigMapInterface
 func (p controlPlane) configThroughService() *rest.Config {
 	config, err := clientcmd.RESTConfigFromKubeConfig(p.kubeconfig())
 	require.NoError(p.t, err)
+	// The kubeconfig of a Cozystack application may name an ingress.
+	service := &corev1.Service{}
+	require.NoError(p.t, p.Get(p.t.Context(), p.key(p.name), service))
+	config.Host = "https://" + net.JoinHostPort(service.Spec.ClusterIP, "6443")
+	config.ServerName = p.name + "." + p.namespace + ".svc"
 	config.QPS = -1
 	config.Dial = (&net.Dialer{Timeout: probeDialTimeout}).DialContext
 	return config

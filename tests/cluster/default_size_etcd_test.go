@@ -50,9 +50,8 @@ type defaultEtcd struct {
 	*tenant
 	plane         controlPlane
 	class, schema string
-	// owners is the number of control planes that share the reports, apart from the small one. A single owner has no
-	// neighbors at all.
-	owners, reports int
+	// reports does not count those of the small control plane.
+	reports int
 	// base is the Backup that all restores use. It has the entries "changed" and "deleted".
 	base string
 	// moment is a time in the change log of the base, at which the entry "logged" has the value "before".
@@ -63,15 +62,11 @@ type defaultEtcd struct {
 
 // provideDefaultEtcd returns the etcd that an earlier run has kept, or builds one.
 func (c *cluster) provideDefaultEtcd(t *testing.T) defaultEtcd {
-	return c.provideEtcdWithOwners(t, reportOwners)
-}
-
-func (c *cluster) provideEtcdWithOwners(t *testing.T, owners int) defaultEtcd {
 	// Without a sample, no verification of a safety snapshot runs beside the next operation.
 	class := c.newClass(t, backupsv1alpha1.VerificationRestorable, "")
 	class.Spec.Strategies[0].Parameters[verificationpolicy.ParameterSample] = "0"
 	require.NoError(t, c.Update(t.Context(), class))
-	d := defaultEtcd{class: class.Name, owners: owners, reports: reportCount * positiveSetting(t, "PERCENT", "100") / 100}
+	d := defaultEtcd{class: class.Name, reports: reportCount * positiveSetting(t, "PERCENT", "100") / 100}
 
 	kept := &corev1.ConfigMapList{}
 	require.NoError(t, c.List(t.Context(), kept, client.MatchingLabels{suiteLabel: d.recordLabel()}))
@@ -89,7 +84,7 @@ func (d *defaultEtcd) keptBackups() []string { return []string{d.base, d.emptyBa
 
 // recordLabel keeps a run from reusing an etcd with other data.
 func (d *defaultEtcd) recordLabel() string {
-	return fmt.Sprintf("%s-%d-%d", keptEtcdRecord, d.owners, d.reports)
+	return fmt.Sprintf("%s-%d", keptEtcdRecord, d.reports)
 }
 
 func (d *defaultEtcd) save() {
@@ -126,10 +121,8 @@ func (d *defaultEtcd) build(t *testing.T, c *cluster) {
 	d.schema = d.plane.schema()
 
 	d.plane.put("changed", "before")
-	if d.hasNeighbors() {
-		d.logStep("adding the neighbors")
-		d.addNeighbors()
-	}
+	d.logStep("adding the neighbors")
+	d.addNeighbors()
 	d.logStep("writing %d objects", d.allReports())
 	d.writeReports()
 	d.logStep("waiting for the control plane")
@@ -177,7 +170,7 @@ func (d *defaultEtcd) addNeighbors() {
 		return err
 	})
 
-	for owner := 1; owner <= d.owners; owner++ {
+	for owner := 1; owner <= reportOwners; owner++ {
 		prefix := d.prefixOf(owner)
 		name := strings.TrimPrefix(prefix, "/")
 		object := d.newControlPlane(name, exampleProbes)
@@ -209,29 +202,22 @@ func (tn *tenant) awaitJobOfPlan() (found job) {
 	return found
 }
 
-func (d *defaultEtcd) hasNeighbors() bool { return d.owners > 1 }
-
 // allReports includes those of the small control plane, which have the highest numbers.
-func (d *defaultEtcd) allReports() int {
-	if d.hasNeighbors() {
-		return d.reports + smallReportCount
-	}
-	return d.reports
-}
+func (d *defaultEtcd) allReports() int { return d.reports + smallReportCount }
 
-// ownerOf returns d.owners for a report of the small control plane.
+// ownerOf returns reportOwners for a report of the small control plane.
 func (d *defaultEtcd) ownerOf(number int) int {
 	if number >= d.reports {
-		return d.owners
+		return reportOwners
 	}
-	return number % d.owners
+	return number % reportOwners
 }
 
 func (d *defaultEtcd) prefixOf(owner int) string {
 	switch owner {
 	case 0:
 		return "/" + d.schema
-	case d.owners:
+	case reportOwners:
 		return "/" + smallControlPlane
 	}
 	return fmt.Sprint(neighborPrefix, owner)
@@ -281,19 +267,21 @@ func (d *defaultEtcd) writeReports() {
 
 // commitAll commits transactions side by side. They must be safe to repeat.
 func (tn *tenant) commitAll(count, inFlight int, transaction func(int) []clientv3.Op) {
-	anyError := func(error) bool { return true }
 	tn.onPodAddress(func(ctx context.Context, etcd *clientv3.Client) error {
 		writes, ctx := errgroup.WithContext(ctx)
 		writes.SetLimit(inFlight)
 		for i := 0; i < count && ctx.Err() == nil; i++ {
-			writes.Go(func() error {
-				return retry.OnError(retry.DefaultRetry, anyError, func() error {
-					_, err := etcd.Txn(ctx).Then(transaction(i)...).Commit()
-					return err
-				})
-			})
+			writes.Go(func() error { return commitWithRetries(ctx, etcd, transaction(i)) })
 		}
 		return writes.Wait()
+	})
+}
+
+func commitWithRetries(ctx context.Context, etcd *clientv3.Client, transaction []clientv3.Op) error {
+	anyError := func(error) bool { return true }
+	return retry.OnError(retry.DefaultRetry, anyError, func() error {
+		_, err := etcd.Txn(ctx).Then(transaction...).Commit()
+		return err
 	})
 }
 
@@ -310,13 +298,13 @@ func (d *defaultEtcd) checkReports() {
 
 // checkReportsOf returns the error of a read, and fails the test if the data is wrong.
 func (d *defaultEtcd) checkReportsOf(ctx context.Context, etcd *clientv3.Client, member string) error {
-	for owner := range d.owners {
+	for owner := range reportOwners {
 		prefix := d.reportPrefix(owner)
 		got, err := etcd.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
 		if err != nil {
 			return err
 		}
-		require.EqualValues(d.t, d.reports/d.owners, got.Count, "keys below %s on member %s", prefix, member)
+		require.EqualValues(d.t, d.reports/reportOwners, got.Count, "keys below %s on member %s", prefix, member)
 	}
 	for number := 0; number < d.allReports(); number += reportSampleStep {
 		key, value := d.report(number)

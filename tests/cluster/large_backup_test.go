@@ -69,6 +69,12 @@ func (c *cluster) newClass(t *testing.T, level, endpoint string) *backupsv1alpha
 	if endpoint != "" {
 		entry.Parameters["endpoint"] = endpoint
 	}
+	return c.createClass(t, entry)
+}
+
+// createClass creates a BackupClass that lasts until the test ends.
+func (c *cluster) createClass(t *testing.T, entry backupsv1alpha1.BackupClassStrategy) *backupsv1alpha1.BackupClass {
+	t.Helper()
 	class := &backupsv1alpha1.BackupClass{
 		GenerateName: "etcd-test-", Labels: map[string]string{suiteLabel: "true"},
 	}

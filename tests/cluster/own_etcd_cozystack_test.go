@@ -30,18 +30,23 @@ func (tn *tenant) tenantAdminClient() client.Client {
 func (a ownApplication) backUpWithBoth() (theirs, ours string) {
 	a.plane.put("note", "theirs")
 	a.plane.put("only-theirs", "true")
-	j := &backupsv1alpha1.BackupJob{ObjectMeta: a.generated("theirs")}
-	j.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.KubernetesApplicationKind, Name: "prod"}
-	j.Spec.BackupClassName = "cozy-default"
-	require.NoError(a.t, a.tenantAdminClient().Create(a.t.Context(), j))
-	a.mustSucceed(a.backupJob(j.Name))
-	require.Regexp(a.t, j.Name+`.*Cozystack`, a.runAsTenant("backups"))
+	theirs = a.backUpWithCozystack()
+	require.Regexp(a.t, theirs+`.*Cozystack`, a.runAsTenant("backups"))
 
 	a.plane.put("note", "ours")
 	a.plane.put("only-theirs", "")
 	ours = "ours-" + rand.String(5)
 	a.runAsTenant("backup", "--wait", "--name="+ours)
-	return j.Name, ours
+	return theirs, ours
+}
+
+func (a ownApplication) backUpWithCozystack() (name string) {
+	j := &backupsv1alpha1.BackupJob{ObjectMeta: a.generated("theirs")}
+	j.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.KubernetesApplicationKind, Name: "prod"}
+	j.Spec.BackupClassName = "cozy-default"
+	require.NoError(a.t, a.tenantAdminClient().Create(a.t.Context(), j))
+	a.mustSucceed(a.backupJob(j.Name))
+	return j.Name
 }
 
 // cozystacksRestore returns a RestoreJob of the keys alone.

@@ -1,20 +1,27 @@
 package cluster
 
 import (
+	"bytes"
+	"compress/gzip"
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"path"
+	"regexp"
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
@@ -31,6 +38,10 @@ const (
 	// bulkTransaction is a number of keys that stays well below etcd's limit on the size of a request.
 	bulkTransaction = 32
 	keysInFlight    = 128
+	// fullTransaction leaves enough of that limit for one more object of any size.
+	fullTransaction = 400 << 10
+
+	helmReleaseType = "helm.sh/release.v1"
 
 	// widgetPath is where the custom resources of testdata/crd.yaml are stored.
 	widgetPath = "example.com/widgets"
@@ -59,15 +70,19 @@ type original struct {
 	object     client.Object
 	name, path string
 	inert      bool
+	// namespace is where the object was found.
+	namespace string
+	// release is the JSON in one of Helm's Secrets.
+	release []byte
 }
 
-// originals returns the objects of the tenant's namespace. Custom resources become Widgets.
-func (tn *tenant) originals() (all []original) {
+// originals returns the objects of one namespace, or of all. Custom resources become Widgets.
+func (tn *tenant) originals(namespace string) (all []original) {
 	for _, kind := range copiedKinds {
 		list := &unstructured.UnstructuredList{}
 		list.SetAPIVersion(kind.apiVersion)
 		list.SetKind(kind.kind + "List")
-		require.NoError(tn.t, tn.List(tn.t.Context(), list, client.InNamespace(tn.namespace)))
+		require.NoError(tn.t, tn.List(tn.t.Context(), list, client.InNamespace(namespace)))
 		for _, item := range list.Items {
 			item.SetResourceVersion("")
 			var object client.Object = &item
@@ -80,10 +95,40 @@ func (tn *tenant) originals() (all []original) {
 				require.NoError(tn.t, runtime.DefaultUnstructuredConverter.FromUnstructured(item.Object, typed))
 				object = typed.(client.Object)
 			}
-			all = append(all, original{object: object, name: item.GetName(), path: kind.path, inert: kind.inert})
+			o := original{object: object, namespace: item.GetNamespace(), name: item.GetName(), path: kind.path, inert: kind.inert}
+			if secret, ok := object.(*corev1.Secret); ok && secret.Type == helmReleaseType {
+				o.release = decodeRelease(tn.t, secret.Data["release"])
+			}
+			all = append(all, o)
 		}
 	}
 	return all
+}
+
+var deployedAt = regexp.MustCompile(`_deployed":"[^"]*`)
+
+// releaseIn returns the release as if its chart had just been installed in another namespace.
+func (o original) releaseIn(namespace string) []byte {
+	text := deployedAt.ReplaceAllLiteral(o.release, time.Now().AppendFormat([]byte(`_deployed":"`), time.RFC3339Nano))
+	return bytes.ReplaceAll(text, []byte(o.namespace), []byte(namespace))
+}
+
+func decodeRelease(t *testing.T, stored []byte) []byte {
+	reader, err := gzip.NewReader(base64.NewDecoder(base64.StdEncoding, bytes.NewReader(stored)))
+	require.NoError(t, err)
+	text, err := io.ReadAll(reader)
+	require.NoError(t, err)
+	return text
+}
+
+// encodeRelease returns what Helm stores: base64 of gzip at its highest level.
+func encodeRelease(t *testing.T, text []byte) []byte {
+	var compressed bytes.Buffer
+	writer, err := gzip.NewWriterLevel(&compressed, gzip.BestCompression)
+	require.NoError(t, err)
+	_, err = writer.Write(text)
+	require.NoError(t, errors.Join(err, writer.Close()))
+	return base64.StdEncoding.AppendEncode(nil, compressed.Bytes())
 }
 
 // copier fills an etcd with copies of real objects.
@@ -92,13 +137,21 @@ type copier struct {
 	originals []original
 	prefixes  []string // of the control planes that get the copies
 	noise     *rand.ChaCha8
+	// gzipsReleases gives each copy of Helm's Secrets a real release. That is too slow for gigabytes.
+	gzipsReleases bool
 
-	keys  int
-	bytes int64 // of all keys and values so far
+	keys         int
+	bytes        int64 // of all keys and values so far
+	releaseBytes int64 // the part of them that is in Helm's Secrets
 }
 
-func (tn *tenant) newCopier(prefixes ...string) *copier {
-	return &copier{tn: tn, originals: tn.originals(), prefixes: prefixes, noise: rand.NewChaCha8([32]byte{})}
+func (tn *tenant) newCopier(namespace string, prefixes ...string) *copier {
+	return &copier{tn: tn, originals: tn.originals(namespace), prefixes: prefixes, noise: rand.NewChaCha8([32]byte{})}
+}
+
+// copierOfCluster copies the objects of all namespaces.
+func (tn *tenant) copierOfCluster(prefix string) *copier {
+	return tn.newCopier(metav1.NamespaceAll, prefix)
 }
 
 // copierForNeighbors writes for control planes that have no API server.
@@ -107,12 +160,12 @@ func (tn *tenant) copierForNeighbors() *copier {
 	for i := range neighborCount {
 		prefixes = append(prefixes, fmt.Sprint(neighborPrefix, i))
 	}
-	return tn.newCopier(prefixes...)
+	return tn.newCopier(tn.namespace, prefixes...)
 }
 
 // copierForItself writes only objects that the control plane's controllers and garbage collector leave alone.
 func (p controlPlane) copierForItself() *copier {
-	c := p.newCopier("/" + p.schema())
+	c := p.newCopier(p.namespace, "/"+p.schema())
 	c.originals = slices.DeleteFunc(c.originals, func(o original) bool { return !o.inert })
 	for _, o := range c.originals {
 		o.object.SetOwnerReferences(nil)
@@ -131,13 +184,20 @@ func (c *copier) next() clientv3.Op {
 	o.object.SetUID(uuid.NewUUID())
 	if secret, ok := o.object.(*corev1.Secret); ok {
 		c.randomize(secret)
+		if o.release != nil && c.gzipsReleases {
+			secret.Data["release"] = encodeRelease(c.tn.t, o.releaseIn(fmt.Sprint("team-", c.keys)))
+		}
 	}
 
 	key := path.Join(c.prefixes[pass%len(c.prefixes)], o.path, o.object.GetNamespace(), o.object.GetName())
 	value, err := encodeForStorage(o.object)
 	require.NoError(c.tn.t, err)
 	c.keys++
-	c.bytes += int64(len(key) + len(value))
+	size := int64(len(key) + len(value))
+	c.bytes += size
+	if o.release != nil {
+		c.releaseBytes += size
+	}
 	return clientv3.OpPut(key, string(value))
 }
 
@@ -158,25 +218,33 @@ func encodeForStorage(object client.Object) ([]byte, error) {
 }
 
 // fillTo writes copies until their keys and values have a total size, including those of earlier calls.
-func (c *copier) fillTo(bytes int64, keysPerRevision int) {
+func (c *copier) fillTo(total int64, keysPerRevision int) {
 	started := time.Now()
 	c.tn.onPodAddress(func(ctx context.Context, etcd *clientv3.Client) error {
 		writes, ctx := errgroup.WithContext(ctx)
 		writes.SetLimit(keysInFlight / keysPerRevision)
-		for c.bytes < bytes && ctx.Err() == nil {
+		for c.bytes < total && ctx.Err() == nil {
 			var puts []clientv3.Op
-			for range keysPerRevision {
+			for full := c.bytes + fullTransaction; len(puts) < keysPerRevision && c.bytes < full; {
 				puts = append(puts, c.next())
 			}
-			writes.Go(func() error {
-				_, err := etcd.Txn(ctx).Then(puts...).Commit()
-				return err
-			})
+			writes.Go(func() error { return commitWithRetries(ctx, etcd, puts) })
 		}
 		return writes.Wait()
 	})
 	c.tn.t.Logf("%s filled to %d keys and %s in %s",
 		started.Format(time.TimeOnly), c.keys, formatSize(c.bytes), formatSeconds(time.Since(started)))
+}
+
+// fillDatabaseTo is fillTo for the size of the database, which is larger. The first half of the data shows by how much.
+func (c *copier) fillDatabaseTo(size int64) {
+	c.fillTo(size/2, bulkTransaction)
+	c.fillTo(size*c.bytes/c.tn.databaseSize(), bulkTransaction)
+}
+
+func (tn *tenant) databaseSize() int64 {
+	time.Sleep(time.Second) // until etcd has committed
+	return tn.status(tn.members()[0].Name).DbSize
 }
 
 // onPodAddress calls a member once, without a port-forward, which is too slow for gigabytes.

@@ -3,16 +3,13 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os/exec"
 	"slices"
 	"strings"
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/yaml"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -93,30 +90,5 @@ func (tn *tenant) runCozystackDriver(binary string, call func()) {
 		}
 		return errors.Join(errs...)
 	})
-	call()
-}
-
-const applicationCRD = `
-apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: {name: etcds.apps.cozystack.io}
-spec:
-  group: apps.cozystack.io
-  names: {kind: Etcd, plural: etcds}
-  scope: Namespaced
-  versions: [{name: v1alpha1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
-`
-
-// withApplication provides the Etcd application during a call. Cozystack's driver takes no backup without it.
-func (tn *tenant) withApplication(call func()) {
-	crd := &unstructured.Unstructured{}
-	require.NoError(tn.t, yaml.Unmarshal([]byte(applicationCRD), crd))
-	require.NoError(tn.t, tn.Create(tn.t.Context(), crd))
-	defer func() { require.NoError(tn.t, tn.Delete(tn.t.Context(), crd)) }()
-
-	application := &unstructured.Unstructured{}
-	const manifest = "{apiVersion: apps.cozystack.io/v1alpha1, kind: Etcd, metadata: {namespace: %s, name: %s}}"
-	require.NoError(tn.t, yaml.Unmarshal(fmt.Appendf(nil, manifest, tn.namespace, release), application))
-	eventually(tn.t, "the Etcd application", func(ctx context.Context) error { return tn.Create(ctx, application) })
 	call()
 }

@@ -20,7 +20,6 @@ func newReplaceRounds(title string) *replaceRounds {
 	return &replaceRounds{replaceLine: newReplaceLine(title), works: speedLine{title: title + worksAgainTitle}}
 }
 
-// compareRestores starts each round with Cozystack's driver, because it takes the etcd's revision back.
 func (r *speedRun) compareRestores(etcd defaultEtcd, subject string) {
 	small := controlPlane{etcd.tenant, smallControlPlane}
 	small.scaleAPIServers(1)
@@ -38,44 +37,39 @@ func (r *speedRun) compareRestores(etcd defaultEtcd, subject string) {
 	}
 	replace := newReplaceRounds("Replace of " + subject)
 	cozystack := newReplaceRounds("Cozystack's driver, " + subject)
-	backup := speedLine{title: "Cozystack's driver, " + subject + ": BackupJob before the restore"}
-	both := speedLine{title: "Cozystack's driver, " + subject + ": BackupJob plus restore"}
-	live := etcd.liveLines(subject, small)
+	live := etcd.liveLines(subject)
 
-	for round := range r.rounds {
-		if driver := setting("COZYSTACK_DRIVER", ""); driver != "" {
-			b.withCozystackDriver(driver, func() {
-				if r.selects("1gb-replace") {
-					b.withApplication(func() { etcd.addBackupRound(&backup) })
-				}
-				restart := func(ctx context.Context) error { return etcd.plane.restartOnceRestored(ctx, etcd.schema) }
-				etcd.addReplaceRound(b, cozystack, small, map[string]any{}, restart)
-			})
+	var turns []func()
+	if driver := setting("COZYSTACK_DRIVER", ""); driver != "" {
+		turns = append(turns, func() {
+			restart := func(ctx context.Context) error { return etcd.plane.restartOnceRestored(ctx, etcd.schema) }
+			b.withCozystackDriver(driver, func() { etcd.addReplaceRound(b, cozystack, small, map[string]any{}, restart) })
 			// The neighbor's caches are wrong too. An earlier restart would take the CPU from the measured control plane.
 			require.NoError(b.t, small.restart(b.t.Context()))
+		})
+	}
+	if r.selects("1gb-replace") {
+		turns = append(turns, func() { etcd.addReplaceRound(b, replace, small, map[string]any{"method": "Replace"}, nil) })
+	}
+	for _, line := range live {
+		if r.selects(line.name) {
+			turns = append(turns, func() { etcd.addLiveRound(line, small) })
 		}
-		if len(backup.rounds) > round {
-			both.add(backup.rounds[round].total + cozystack.total.rounds[round].total)
-			logLastRound(b.t, both)
-		}
-		if r.selects("1gb-replace") {
-			etcd.addReplaceRound(b, replace, small, map[string]any{"method": "Replace"}, nil)
-		}
-		for _, line := range live {
-			if r.selects(line.name) {
-				etcd.addLiveRound(line)
-			}
+	}
+	for round := range r.rounds {
+		for _, take := range inOrderOf(round, turns) {
+			take()
 		}
 	}
 
 	replace.apiDown.goal = cozystack.apiDown.median()
-	r.report(b.t, backup, both, cozystack.works)
+	r.report(b.t, cozystack.works)
 	r.report(b.t, cozystack.parts()...)
 	r.report(b.t, replace.works)
 	r.report(b.t, replace.parts()...)
 	for _, line := range live {
-		line.works.goal = cozystack.works.median() * time.Duration(line.worksPercent) / 100
-		line.outage.goal = cozystack.apiDown.median() * time.Duration(line.outagePercent) / 100
+		line.works.goal = cozystack.works.median() * 9 / 10
+		line.outage.goal = cozystack.apiDown.median() * 3 / 10
 		r.report(b.t, line.parts()...)
 	}
 	etcd.checkReports()
@@ -91,7 +85,7 @@ func (p controlPlane) scaleAPIServers(replicas int) {
 func (d *defaultEtcd) addReplaceRound(
 	b *replaceBench, line *replaceRounds, neighbor controlPlane, options map[string]any, first func(context.Context) error,
 ) {
-	changed := d.changeReports(false)
+	changed := d.changeReports()
 	neighbor.awaitAPIServers(1)
 	neighborClient := neighbor.startProbeWithInterval(0, defaultWriteInterval)
 	defer neighborClient.stop()

@@ -26,9 +26,6 @@ func (r *speedRun) measureGigabyte(t *testing.T, c *cluster) {
 	if r.selects("1gb-defragment") {
 		r.measureDefragmentation(etcd, "Defragmentation of "+subject)
 	}
-	if r.selects("1gb-backup") {
-		r.compareBackups(etcd, subject)
-	}
 	if slices.ContainsFunc(gigabyteRestoreLines, r.selects) {
 		withLongPatience(func() { r.compareRestores(etcd, subject) })
 	}
@@ -69,26 +66,4 @@ func (r *speedRun) measureDefragmentation(etcd defaultEtcd, title string) {
 		logLastRound(etcd.t, total, pause)
 	}
 	r.report(etcd.t, total, pause)
-}
-
-func (r *speedRun) compareBackups(etcd defaultEtcd, subject string) {
-	ours := speedLine{title: "BackupJob of " + subject}
-	cozystack := speedLine{title: "Cozystack's driver, " + subject + ": BackupJob"}
-	for range r.rounds {
-		etcd.awaitIdle()
-		etcd.addBackupRound(&ours)
-		if driver := setting("COZYSTACK_DRIVER", ""); driver != "" {
-			etcd.withCozystackDriver(driver, func() { etcd.withApplication(func() { etcd.addBackupRound(&cozystack) }) })
-		}
-	}
-	r.report(etcd.t, cozystack, ours)
-}
-
-// addBackupRound does not wait for the deletion of its Backup, because the controller may be stopped.
-func (d *defaultEtcd) addBackupRound(line *speedLine) {
-	round := d.timed(line.title, func() { d.mustSucceed(d.backUpWithClass(d.class, nil)) })
-	round.phases = nil // They describe RestoreJobs.
-	line.rounds = append(line.rounds, round)
-	logLastRound(d.t, *line)
-	d.freeDiskSpace(d.keptBackups()...)
 }

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"testing"
 	"time"
@@ -9,38 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const (
-	openWatches = 3
-	// watchAllowance is how much open watches may add to the downtime.
-	watchAllowance = 6 * time.Second
-)
+const openWatches = 3
 
 // liveBench is an etcd of one member with a control plane, and a Backup of it.
 type liveBench struct {
 	controlPlane
 	backup string
-}
-
-func (r *speedRun) measureLiveRestores(t *testing.T, c *cluster) {
-	b := newLiveBench(t, c)
-	measure := func(title string, options map[string]any) {
-		without := speedLine{title: title + " without watches"}
-		with := speedLine{title: fmt.Sprintf("%s with %d watches", title, openWatches)}
-		for range r.rounds {
-			b.addRound(&without, 0, options)
-			b.addRound(&with, openWatches, options)
-		}
-		with.goal = without.median() + watchAllowance
-		r.report(t, without)
-		r.report(t, with)
-	}
-
-	if r.selects("live") {
-		measure("Downtime of a live restore", nil)
-	}
-	if r.selects("partial") {
-		measure("Downtime of a partial restore", map[string]any{"onlyNamespaces": []string{"default"}})
-	}
 }
 
 func newLiveBench(t *testing.T, c *cluster) liveBench {
@@ -59,10 +32,10 @@ func (b liveBench) restoreLive(backup string, options map[string]any) job {
 }
 
 // addRound adds the downtime to the line, and returns the round until the end of its job.
-func (b liveBench) addRound(line *speedLine, watches int, options map[string]any) timing {
+func (b liveBench) addRound(line *speedLine) timing {
 	b.put("changed", "after")
 	b.put("added", "after")
-	probe := b.startProbe(watches)
+	probe := b.startProbe(1)
 	defer probe.stop()
 	eventually(b.t, "the background work to end", b.checkIdle)
 
@@ -70,7 +43,7 @@ func (b liveBench) addRound(line *speedLine, watches int, options map[string]any
 	var took time.Duration
 	round := b.timed(line.title, func() {
 		started = time.Now()
-		b.mustSucceed(b.restoreLive(b.backup, options))
+		b.mustSucceed(b.restoreLive(b.backup, nil))
 		took = time.Since(started)
 		probe.awaitWrite()
 	})

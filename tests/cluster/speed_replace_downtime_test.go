@@ -114,6 +114,16 @@ func findWritePauses(writes []time.Time, end time.Time) (pauses writePauses) {
 	return pauses
 }
 
+func (c *clientProbe) stopAndFindPauses() writePauses {
+	ended := time.Now()
+	c.stop()
+	var writes []time.Time
+	for _, write := range c.writes() {
+		writes = append(writes, write.at)
+	}
+	return findWritePauses(writes, ended)
+}
+
 func (p writePauses) longest() writePause {
 	return slices.MaxFunc(p, func(a, b writePause) int { return cmp.Compare(a.length(), b.length()) })
 }

@@ -38,10 +38,13 @@ func (r *speedRun) measureReplaces(t *testing.T, c *cluster) {
 	measure := func(subject string, safety bool) {
 		ours := newReplaceLine("Replace of " + subject)
 		cozystack := newReplaceLine("Cozystack's driver, " + subject)
-		for range r.rounds {
-			b.addRound(ours, map[string]any{"method": "Replace", "safetySnapshot": safety})
-			if driver := setting("COZYSTACK_DRIVER", ""); driver != "" {
-				b.withCozystackDriver(driver, func() { b.addRound(cozystack, map[string]any{}) })
+		turns := []func(){func() { b.addRound(ours, map[string]any{"method": "Replace", "safetySnapshot": safety}) }}
+		if driver := setting("COZYSTACK_DRIVER", ""); driver != "" {
+			turns = append(turns, func() { b.withCozystackDriver(driver, func() { b.addRound(cozystack, map[string]any{}) }) })
+		}
+		for round := range r.rounds {
+			for _, take := range inOrderOf(round, turns) {
+				take()
 			}
 		}
 		ours.etcdDown.goal = cozystack.etcdDown.median() * 3 / 4
@@ -77,11 +80,8 @@ func newReplaceBench(t *testing.T, c *cluster, databaseBytes int64) *replaceBenc
 	// A volume may be a tmpfs, which counts against the memory limit.
 	tn := c.install(t, chartValues{"replicas": 3, "resources": chartValues{"memory": "1Gi"}})
 
-	// The database is larger than its keys and values. The first part of the data shows by how much.
 	data := tn.copierForNeighbors()
-	data.fillTo(databaseBytes/2, bulkTransaction)
-	time.Sleep(time.Second) // until etcd has committed
-	data.fillTo(databaseBytes*data.bytes/tn.status(tn.members()[0].Name).DbSize, bulkTransaction)
+	data.fillDatabaseTo(databaseBytes)
 
 	plane := tn.startControlPlane()
 	plane.put("changed", "before")

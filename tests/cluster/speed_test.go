@@ -21,7 +21,6 @@ const (
 	quietPeriod = 2 * time.Second
 
 	manyObjectsLine = "many-objects"
-	aloneLine       = "1gb-alone"
 
 	speedHeader = "| Line | Time | Rounds | Read | Small | Goal | Controller | Worker |\n" +
 		"|---|---|---|---|---|---|---|---|"
@@ -29,27 +28,27 @@ const (
 
 var (
 	replaceLines  = []string{"replace", "replace-no-safety", "replace-two-servers"}
-	gigabyteLines = append([]string{"1gb-undelete", "1gb-defragment", "1gb-backup"}, gigabyteRestoreLines...)
+	gigabyteLines = append([]string{"1gb-undelete", "1gb-defragment"}, gigabyteRestoreLines...)
 	undeleteLines = []string{"small", "log", "base", "large", "own"}
-	liveLines     = []string{"live", "partial"}
 
-	gigabyteRestoreLines = []string{
-		"1gb-replace", "1gb-prompt", "1gb-plugin", "1gb-live", "1gb-live-all", "1gb-small", "1gb-half",
-	}
+	gigabyteRestoreLines = []string{"1gb-replace", "1gb-plugin", "1gb-live"}
 )
 
-// TestSpeed prints how long restores and undeletes take. It asserts only that the data came back.
+// TestSpeed prints how long backups, restores and undeletes take. It asserts only that the data came back.
 func TestSpeed(t *testing.T) {
 	c := connect(t)
 	run := newSpeedRun(t)
+	if run.selects(applicationLine) {
+		t.Run(applicationLine, func(t *testing.T) { run.compareRollbacks(t, c) })
+	}
+	if slices.ContainsFunc(storeLines, run.selects) {
+		t.Run("stores", func(t *testing.T) { run.compareStores(t, c) })
+	}
 	if slices.ContainsFunc(replaceLines, run.selects) {
 		t.Run("replace", func(t *testing.T) { run.measureReplaces(t, c) })
 	}
 	if slices.ContainsFunc(gigabyteLines, run.selects) {
 		t.Run("1gb", func(t *testing.T) { run.measureGigabyte(t, c) })
-	}
-	if run.selects(aloneLine) {
-		t.Run(aloneLine, func(t *testing.T) { run.measureAlone(t, c) })
 	}
 	if slices.ContainsFunc(undeleteLines, run.selects) {
 		t.Run("undelete", func(t *testing.T) { run.measureUndeletes(t, c) })
@@ -57,21 +56,19 @@ func TestSpeed(t *testing.T) {
 	if run.selects(manyObjectsLine) {
 		t.Run(manyObjectsLine, func(t *testing.T) { run.measureBesideManyObjects(t, c) })
 	}
-	if slices.ContainsFunc(liveLines, run.selects) {
-		t.Run("live", func(t *testing.T) { run.measureLiveRestores(t, c) })
-	}
-	t.Logf("\n%s\n%s\n\n%s", speedHeader, strings.Join(run.table, "\n"), strings.Join(run.phases, "\n"))
+	t.Logf("\n%s\n\n%s\n%s\n\n%s",
+		strings.Join(run.phases, "\n"), speedHeader, strings.Join(run.table, "\n"), strings.Join(run.ratios, "\n"))
 }
 
 // speedRun has the settings and the results of TestSpeed.
 type speedRun struct {
-	selected        []string
-	rounds, percent int
-	table, phases   []string
+	selected              []string
+	rounds, percent       int
+	table, phases, ratios []string
 }
 
 func newSpeedRun(t *testing.T) *speedRun {
-	known := slices.Concat(replaceLines, gigabyteLines, undeleteLines, liveLines, []string{manyObjectsLine, aloneLine})
+	known := slices.Concat(storeLines, replaceLines, gigabyteLines, undeleteLines, []string{applicationLine, manyObjectsLine})
 	selected := strings.Split(setting("OPERATION", strings.Join(known, ",")), ",")
 	require.Subset(t, known, selected, "OPERATION: write names of lines, separated by commas")
 	return &speedRun{
@@ -180,7 +177,7 @@ func (r *speedRun) report(t *testing.T, lines ...speedLine) {
 func logLastRound(t *testing.T, lines ...speedLine) {
 	for _, line := range lines {
 		if count := len(line.rounds); count > 0 {
-			t.Logf("ROUND %d %s: %s", count, line.title, formatSeconds(line.rounds[count-1].total))
+			t.Logf("RESULT round %d, %s: %s", count, line.title, formatSeconds(line.rounds[count-1].total))
 		}
 	}
 }

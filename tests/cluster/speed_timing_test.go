@@ -54,7 +54,7 @@ func (t timing) timeIn(name string) (sum time.Duration) {
 func (tn *tenant) timed(title string, operation func()) timing {
 	ctx, stop := context.WithCancel(tn.t.Context())
 	defer stop()
-	changes := tn.watchRestoreJobs(ctx)
+	changes := tn.watchFromNow(ctx, &backupsv1alpha1.RestoreJobList{})
 	defer changes.Stop()
 
 	var result timing
@@ -75,14 +75,13 @@ func (tn *tenant) timed(title string, operation func()) timing {
 	return result
 }
 
-// watchRestoreJobs reports only the changes that follow the call.
-func (tn *tenant) watchRestoreJobs(ctx context.Context) watch.Interface {
+// watchFromNow reports only the changes that follow the call.
+func (tn *tenant) watchFromNow(ctx context.Context, list client.ObjectList, selectors ...client.ListOption) watch.Interface {
 	watcher, err := client.NewWithWatch(tn.config, client.Options{Scheme: tn.Scheme(), Mapper: tn.RESTMapper()})
 	require.NoError(tn.t, err)
-	jobs := &backupsv1alpha1.RestoreJobList{}
-	require.NoError(tn.t, tn.List(ctx, jobs, client.InNamespace(tn.namespace)))
-	fromNow := &metav1.ListOptions{ResourceVersion: jobs.ResourceVersion}
-	changes, err := watcher.Watch(ctx, jobs, &client.ListOptions{Namespace: tn.namespace, Raw: fromNow})
+	require.NoError(tn.t, tn.List(ctx, list, client.InNamespace(tn.namespace)))
+	fromNow := &client.ListOptions{Namespace: tn.namespace, Raw: &metav1.ListOptions{ResourceVersion: list.GetResourceVersion()}}
+	changes, err := watcher.Watch(ctx, list, fromNow.ApplyOptions(selectors))
 	require.NoError(tn.t, err)
 	return changes
 }

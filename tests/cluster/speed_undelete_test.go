@@ -105,7 +105,7 @@ func (r *speedRun) measureBesideManyObjects(t *testing.T, c *cluster) {
 	restore := speedLine{title: "Live restore of " + subject}
 	downtime := speedLine{title: restore.title + ": downtime"}
 	for range r.rounds {
-		restore.rounds = append(restore.rounds, live.addRound(&downtime, 1, nil))
+		restore.rounds = append(restore.rounds, live.addRound(&downtime))
 		logLastRound(t, restore, downtime)
 	}
 	undelete.goal = restore.median() / 2
