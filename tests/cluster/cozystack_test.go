@@ -3,24 +3,17 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/rand"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
@@ -45,7 +38,6 @@ func TestCozystack(t *testing.T) {
 		{"undelete", (*cozyFamily).undeleteAsTenant},
 		{"live-restore", (*cozyFamily).restoreWithNewWorker},
 		{"replace", (*cozyFamily).replaceWithNewWorker},
-		{"deleted-application", (*cozyFamily).returnDeletedApplication},
 		{"member-down", (*cozyFamily).restoreWithMemberDown},
 	}
 	for _, step := range steps {
@@ -72,7 +64,8 @@ func newCozyFamily(root *tenant) *cozyFamily {
 	owner.awaitHealthy()
 
 	f.sibling = owner.createCozyKubernetes("sibling", 0)
-	f.createProd()
+	f.prod = child.createCozyKubernetes("prod", 1)
+	child.awaitCozyRelease(f.prod.name)
 	owner.awaitCozyRelease(f.sibling.name)
 	f.prod.scaleWorkers(1)
 
@@ -102,11 +95,6 @@ func removeCozyFamily(root *tenant) {
 func (tn *tenant) deleteCozyTenant(name string) {
 	tn.deleteCozyApp("Tenant", name)
 	tn.awaitGone(&corev1.Namespace{Name: tn.cozyChild(name).namespace})
-}
-
-func (f *cozyFamily) createProd() {
-	f.prod = f.child.createCozyKubernetes("prod", 1)
-	f.child.awaitCozyRelease(f.prod.name)
 }
 
 // asTenantAdmin adds the flags to act with only the permissions that the tenant chart gives to its administrators.
@@ -255,79 +243,4 @@ func (f *cozyFamily) replaceEtcd(backup string) string {
 	require.Equal(f.t, "before", f.sibling.get("note"))
 	f.owner.awaitCozyRelease(release)
 	return end.message
-}
-
-// returnDeletedApplication deletes prod, and brings it back by the steps of the guide shared-etcds.md.
-func (f *cozyFamily) returnDeletedApplication() {
-	identity := f.storeKeysWithSnapshots()
-	f.writeToBoth("before")
-	oldKubeconfig := f.prod.kubeconfig()
-	oldSchema := f.prod.schema()
-	siblingServer := f.sibling.apiServerUID()
-	backup := f.backUpEtcd()
-	f.awaitKeysStored(backup)
-
-	f.child.deleteCozyApp("Kubernetes", "prod")
-	f.child.awaitGone(f.child.objectOf(clusterAPIVersion, "Cluster", f.prod.name))
-	f.child.awaitGone(&corev1.Secret{ObjectMeta: f.child.meta(f.prod.name + "-ca")})
-	f.sibling.put("note", "after")
-
-	f.storeAdmin().mustRun("import", "-n", f.owner.namespace, "--class="+cozySharedClass, "--identity="+identity)
-	f.createProd()
-	machines := f.prod.awaitWorkers(1)
-	require.Empty(f.t, f.prod.get("note"))
-	restore := []string{"restore", backup, "--control-plane=" + f.child.key(f.prod.name).String(), "--yes"}
-	if f.prod.schema() != oldSchema {
-		restore = append(restore, "--from-prefix="+oldSchema)
-	}
-	f.owner.mustRun(f.owner.asTenantAdmin(restore...)...)
-
-	require.Equal(f.t, "before", f.prod.getWith(oldKubeconfig, "note"))
-	require.Equal(f.t, "after", f.sibling.get("note"))
-	require.Equal(f.t, siblingServer, f.sibling.apiServerUID())
-	f.prod.awaitAuthenticated(f.prod.cozyBootstrapToken())
-	require.Subset(f.t, f.prod.scaleWorkers(2), machines)
-	f.awaitProtected()
-}
-
-// storeAdmin runs the plugin with the credentials of the platform's bucket.
-func (f *cozyFamily) storeAdmin() pluginUser {
-	admin := f.owner
-	credentials := admin.secret("cozy-backups-creds")
-	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"} {
-		admin.env = append(admin.env, name+"="+string(credentials.Data[name]))
-	}
-	return admin
-}
-
-// storeKeysWithSnapshots adds a recipient to the platform's strategy until the step ends. It returns the path of the
-// private key.
-func (f *cozyFamily) storeKeysWithSnapshots() string {
-	const annotation = "cozy-etcd.io/secrets-recipients"
-	pair, err := sealingtest.ClassicKey()
-	require.NoError(f.t, err)
-	path := filepath.Join(f.t.TempDir(), "key.txt")
-	require.NoError(f.t, os.WriteFile(path, []byte(pair.String()), 0o600))
-
-	original := &strategyv1alpha1.Etcd{}
-	require.NoError(f.t, f.owner.Get(f.t.Context(), client.ObjectKey{Name: "cozy-default-etcd"}, original))
-	changed := original.DeepCopy()
-	recipients := strings.TrimSpace(original.Annotations[annotation] + " " + pair.Recipient().String())
-	metav1.SetMetaDataAnnotation(&changed.ObjectMeta, annotation, recipients)
-	require.NoError(f.t, f.owner.Patch(f.t.Context(), changed.DeepCopy(), client.MergeFrom(original)))
-	f.t.Cleanup(func() {
-		require.NoError(f.t, f.owner.Patch(context.Background(), original, client.MergeFrom(changed)))
-	})
-	return path
-}
-
-func (f *cozyFamily) awaitKeysStored(name string) {
-	eventually(f.t, "the keys to be stored", func(ctx context.Context) error {
-		backup := &backupsv1alpha1.Backup{}
-		if err := f.owner.Get(ctx, f.owner.key(name), backup); err != nil {
-			return err
-		}
-		conditions := backup.Status.Conditions
-		return unless(meta.IsStatusConditionTrue(conditions, backupsv1alpha1.ConditionKeysSealed), "%v", conditions)
-	})
 }

@@ -26,6 +26,7 @@ CLUSTER_TEST_corrections := TestCorrections/$(OPERATION)
 CLUSTER_TEST_obstacles := TestObstacles/$(OPERATION)
 CLUSTER_TEST_release-incident := TestReleaseIncident/$(OPERATION)
 CLUSTER_TEST_cozystack := TestCozystack$$/$(OPERATION)
+CLUSTER_TEST_cozystack-guide := TestCozystackGuide/$(OPERATION)
 CLUSTER_TEST_cozystack-recovery := TestCozystackRecovery
 CLUSTER_TEST_own-etcd := TestOwnEtcd$$/$(OPERATION)
 CLUSTER_TEST_whole := TestOnlyAWholeStateCounts
