@@ -57,6 +57,7 @@ func TestMetricsAndAlertsAreDocumented(t *testing.T) {
 	metrics = append(metrics, sourceStrings(t, "../controller/internal/backup/changelogwriter/merger.go", `gauge\("([^"]+)"`)...)
 	assert.ElementsMatch(t, prefixed("cozy_etcd_", metrics), firstColumn(t, "Metric", "reference/metrics.md"))
 	alerts := slices.Compact(sourceStrings(t, "../charts/etcd-controller/files/alerts.yaml", `- alert: (\w+)`))
+	alerts = append(alerts, sourceStrings(t, "../charts/etcd/templates/alerts.yaml", `dict "alert" "(\w+)"`)...)
 	assert.ElementsMatch(t, alerts, sourceStrings(t, "reference/alerts.md", `(?m)^### (\w+)$`), "each alert has a runbook")
 	for _, file := range []string{"alerts.yaml", "dashboards/fleet.yaml", "dashboards/tenant.yaml"} {
 		used := sourceStrings(t, "../charts/etcd-controller/files/"+file, `cozy_etcd_(\w+?)(?:_bucket)?\b`)

@@ -13,7 +13,7 @@ ours=(backups/v1alpha1 strategy/v1alpha1 ops/v1alpha1 gitops/v1alpha1 autoscalin
 mirrors=(etcdoperator/v1alpha2 flux/v2 kamaji/v1alpha1 cozystack/v1alpha1)
 paths() { local p; for p in "$@"; do printf 'paths=./controller/api/%s\n' "$p"; done; }
 generated=(controller/api charts/etcd-controller tests/env/crds charts/etcd values.schema.json docs/reference/api.md
-  docs/reference/plugin.md docs/reference/reasons.md docs/guides/failed-restore.md controller/internal/cli/check/role.yaml)
+  docs/reference/plugin.md docs/reference/reasons.md docs/guides/troubleshooting.md controller/internal/cli/check/role.yaml)
 
 "$gen" object paths=./controller/api/...
 
@@ -34,7 +34,7 @@ cp charts/etcd-controller/files/role.yaml controller/internal/cli/check/role.yam
 
 go run ./controller/internal/restore/joboptions/knownnames charts/etcd-controller/files/known-names.yaml
 go run ./controller/internal/cli/plugindocs docs/reference/plugin.md
-go run ./controller/internal/domain/remedies/reasondocs docs/reference/reasons.md docs/guides/failed-restore.md
+go run ./controller/internal/domain/remedies/reasondocs docs/reference/reasons.md docs/guides/troubleshooting.md
 
 # The charts' values schemas and the tables of their READMEs, from the comments in values.yaml.
 go run ./hack/chartdocs . charts/etcd charts/etcd-controller

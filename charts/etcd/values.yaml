@@ -273,7 +273,7 @@ platform:
   dashboard: true
   # The VMPodScrape, which collects the members' metrics.
   scrape: true
-  # The PrometheusRule with alerts on those metrics. The runbooks are in docs/alerts.md.
+  # The PrometheusRule with alerts on those metrics. The runbooks are in docs/reference/alerts.md.
   alerts: true
   # A VerticalPodAutoscaler that sets the requests of new member Pods, overriding `resources`.
   verticalPodAutoscaler: false

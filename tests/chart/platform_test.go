@@ -39,19 +39,21 @@ func TestPlatformObjectsCanBeDisabled(t *testing.T) {
 
 // Each runbook_url points to a section of the runbook.
 func TestEachAlertIsInTheRunbook(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(Root(), "docs/alerts.md"))
+	page, err := os.ReadFile(filepath.Join(Root(), "docs/reference/alerts.md"))
 	require.NoError(t, err)
 	objects, err := Objects(Request{Kinds: cozystack})
 	require.NoError(t, err)
 	groups, _, err := unstructured.NestedSlice(find(t, objects, "PrometheusRule", "etcd-rules").Object, "spec", "groups")
 	require.NoError(t, err)
 	rules := groups[0].(map[string]any)["rules"].([]any)
-	require.Equal(t, strings.Count(string(page), "\n## "), len(rules), "no alert without a section, no section without an alert")
+	_, runbooks, _ := strings.Cut(string(page), "\n## etcd members\n")
+	runbooks, _, _ = strings.Cut(runbooks, "\n## ")
+	require.Equal(t, strings.Count(runbooks, "\n### "), len(rules), "no alert without a section, no section without an alert")
 	for _, rule := range rules {
 		name := rule.(map[string]any)["alert"].(string)
-		require.Contains(t, string(page), "\n## "+name+"\n")
+		require.Contains(t, runbooks, "\n### "+name+"\n")
 		link := rule.(map[string]any)["annotations"].(map[string]any)["runbook_url"].(string)
-		require.True(t, strings.HasSuffix(link, "/docs/alerts.md#"+strings.ToLower(name)), link)
+		require.True(t, strings.HasSuffix(link, "/docs/reference/alerts.md#"+strings.ToLower(name)), link)
 	}
 }
 

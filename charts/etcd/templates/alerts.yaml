@@ -75,6 +75,6 @@ spec:
             exported_instance: {{ printf "%s/%s" $namespace (ternary $pod "etcd" (eq $by "pod")) | quote }}
           annotations:
             summary: {{ printf "etcd of %s: %s" $namespace .summary | quote }}
-            runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#{{ .alert | lower }}
+            runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#{{ .alert | lower }}
         {{- end }}
 {{- end }}

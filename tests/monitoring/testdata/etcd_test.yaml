@@ -18,7 +18,7 @@ tests:
           - exp_labels: {severity: warning, namespace: tenant-a, service: cozy-etcd, exported_instance: tenant-a/etcd}
             exp_annotations:
               summary: "etcd of tenant-a: fewer than 3 members respond: the next failure may stop all writes"
-              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#etcdmembermissing
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdmembermissing
       - {alertname: EtcdQuorumLost, eval_time: 32m}
       - alertname: EtcdQuorumLost
         eval_time: 34m
@@ -26,7 +26,7 @@ tests:
           - exp_labels: {severity: critical, namespace: tenant-a, service: cozy-etcd, exported_instance: tenant-a/etcd}
             exp_annotations:
               summary: "etcd of tenant-a: too few of 3 members respond, so writes fail"
-              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#etcdquorumlost
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdquorumlost
       - {alertname: EtcdQuorumLost, eval_time: 41m}
       - {alertname: EtcdMemberMissing, eval_time: 41m}
 
@@ -50,7 +50,7 @@ tests:
           - exp_labels: {severity: critical, namespace: tenant-a, service: cozy-etcd, exported_instance: tenant-a/etcd}
             exp_annotations:
               summary: "etcd of tenant-a: too few of 3 members respond, so writes fail"
-              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#etcdquorumlost
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdquorumlost
 
   - name: one member without a leader warns, and all of them page
     interval: 1m
@@ -67,7 +67,7 @@ tests:
           - exp_labels: {severity: warning, namespace: tenant-a, pod: m1, service: cozy-etcd, exported_instance: tenant-a/m1}
             exp_annotations:
               summary: "etcd of tenant-a: member m1 has no leader, but others have"
-              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#etcdmemberisolated
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdmemberisolated
       - {alertname: EtcdMemberIsolated, eval_time: 8m}
       - alertname: EtcdNoLeader
         eval_time: 8m
@@ -75,7 +75,7 @@ tests:
           - exp_labels: {severity: critical, namespace: tenant-a, service: cozy-etcd, exported_instance: tenant-a/etcd}
             exp_annotations:
               summary: "etcd of tenant-a: no member has a leader, so writes fail"
-              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#etcdnoleader
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdnoleader
       - {alertname: EtcdNoLeader, eval_time: 12m}
 
   - name: frequent elections alert, and those of a rolling update do not
@@ -91,7 +91,7 @@ tests:
           - exp_labels: {severity: warning, namespace: tenant-a, pod: m1, service: cozy-etcd, exported_instance: tenant-a/m1}
             exp_annotations:
               summary: "etcd of tenant-a: member m1 saw more than 3 leader changes in 15 minutes"
-              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#etcdleaderchanges
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdleaderchanges
       - {alertname: EtcdLeaderChanges, eval_time: 50m}
 
   - name: a database above 80% of its quota alerts until it shrinks
@@ -109,7 +109,7 @@ tests:
           - exp_labels: {severity: warning, namespace: tenant-a, pod: m1, service: cozy-etcd, exported_instance: tenant-a/m1}
             exp_annotations:
               summary: "etcd of tenant-a: the database of member m1 takes more than 80 % of its quota; at 100 % writes stop"
-              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#etcddatabasenearlyfull
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcddatabasenearlyfull
       - {alertname: EtcdDatabaseNearlyFull, eval_time: 16m}
 
   - name: slow writes alert until they are fast again
@@ -127,7 +127,7 @@ tests:
           - exp_labels: {severity: warning, namespace: tenant-a, pod: m1, service: cozy-etcd, exported_instance: tenant-a/m1}
             exp_annotations:
               summary: "etcd of tenant-a: the disk of member m1 takes more than half a second for a write"
-              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#etcddiskslow
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcddiskslow
       - {alertname: EtcdDiskSlow, eval_time: 30m}
 
   - name: a vmagent that stops raises no alert, although the series end one after another
@@ -155,7 +155,7 @@ tests:
           - exp_labels: {severity: warning, namespace: tenant-a, pod: m1, service: cozy-etcd, exported_instance: tenant-a/m1}
             exp_annotations:
               summary: "etcd of tenant-a: the database of member m1 takes more than 80 % of its quota; at 100 % writes stop"
-              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#etcddatabasenearlyfull
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcddatabasenearlyfull
 
   - name: the alert of a member ends when the member is removed
     interval: 1m

@@ -32,7 +32,7 @@ const (
 	ReleaseUnsafe        = Base + "docs/guides/troubleshooting.md#releaseunsafe"
 	RenewCAs             = Base + "charts/etcd/README.md#renew-the-cas"
 	Restore              = Base + "docs/guides/restore.md"
-	RestoreAgain         = Base + "docs/guides/failed-restore.md#restore-again"
+	RestoreAgain         = Base + "docs/guides/troubleshooting.md#restore-again"
 	RestoreNewerSnapshot = Base + "docs/reference/recover.md#restore-a-newer-snapshot"
 	SmallerSize          = Base + "docs/guides/migration.md#return-to-a-smaller-size"
 )

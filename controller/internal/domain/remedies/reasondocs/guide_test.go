@@ -10,7 +10,7 @@ import (
 )
 
 func TestTheGuideToFailedRestoresHasTheCurrentRemedies(t *testing.T) {
-	guide, err := os.ReadFile("../../../../../docs/guides/failed-restore.md")
+	guide, err := os.ReadFile("../../../../../docs/guides/troubleshooting.md")
 	require.NoError(t, err)
 	updated, err := guideWithRemedies(string(guide), remedies.Restore)
 	require.NoError(t, err)
