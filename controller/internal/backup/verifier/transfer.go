@@ -17,8 +17,9 @@ import (
 
 const (
 	spooledFile = "snapshot.zst.age"
-	// streamStall is how long etcd may send nothing, while its transfer keeps others waiting.
+	// A stream has stalled if etcd takes streamStall to send the next stallBytes.
 	streamStall = time.Minute
+	stallBytes  = 1 << 20
 )
 
 // Stream writes a snapshot of a running etcd. It may be called again, and then writes a new snapshot.
@@ -75,14 +76,14 @@ func (v *Verifier) transfer(
 func encode(ctx context.Context, bucket private.Store, stream Stream, to io.Writer) (artifact.Sums, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stall := time.AfterFunc(streamStall, func() { cancel(fmt.Errorf("etcd has sent no data for %s", streamStall)) })
+	stall := time.AfterFunc(streamStall, func() { cancel(fmt.Errorf("etcd has sent less than 1 MiB in %s", streamStall)) })
 	defer stall.Stop()
 
 	var sums artifact.Sums
 	var streamErr error
 	err := bucket.Encode(to, func(encoder io.Writer) error {
 		sums, streamErr = artifact.HashStream(func(hasher io.Writer) error {
-			return stream(ctx, io.MultiWriter(hasher, encoder, postponing{stall}))
+			return stream(ctx, io.MultiWriter(hasher, encoder, &postponing{timer: stall}))
 		})
 		return streamErr
 	})
@@ -92,12 +93,19 @@ func encode(ctx context.Context, bucket private.Store, stream Stream, to io.Writ
 	return sums, sums.Check(artifact.Record{})
 }
 
-// postponing restarts the timer of a stall with each write.
-type postponing struct{ timer *time.Timer }
+// postponing restarts the timer of a stall after each stallBytes.
+type postponing struct {
+	timer   *time.Timer
+	written int
+}
 
 // Write implements io.Writer.
-func (p postponing) Write(data []byte) (int, error) {
-	p.timer.Reset(streamStall)
+func (p *postponing) Write(data []byte) (int, error) {
+	p.written += len(data)
+	if p.written >= stallBytes {
+		p.written = 0
+		p.timer.Reset(streamStall)
+	}
 	return len(data), nil
 }
 

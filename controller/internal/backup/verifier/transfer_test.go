@@ -1,10 +1,12 @@
 package verifier
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"filippo.io/age"
@@ -31,6 +33,26 @@ func streamOf(content []byte) Stream {
 		_, err := to.Write(content)
 		return err
 	}
+}
+
+func TestATricklingStreamEnds(t *testing.T) {
+	identity, err := age.GenerateHybridIdentity()
+	require.NoError(t, err)
+	bucket := private.Store{Keys: private.Keys{Recipient: identity.Recipient()}}
+	synctest.Test(t, func(t *testing.T) {
+		sendEachSecond := func(size int) error {
+			_, err := encode(t.Context(), bucket, func(ctx context.Context, to io.Writer) error {
+				for i := 0; i < 90 && ctx.Err() == nil; i++ {
+					time.Sleep(time.Second)
+					_, _ = to.Write(make([]byte, size))
+				}
+				return cmp.Or(ctx.Err(), io.ErrUnexpectedEOF)
+			}, io.Discard)
+			return err
+		}
+		require.ErrorContains(t, sendEachSecond(1<<10), "less than 1 MiB")
+		require.ErrorIs(t, sendEachSecond(32<<10), io.ErrUnexpectedEOF, "a slow stream runs to its end")
+	})
 }
 
 func TestLaunchedWorkersReadAPrivateStoreThroughTheController(t *testing.T) {

@@ -116,7 +116,7 @@ func (q *Queue) preemptLocalTasks(ctx context.Context) {
 	defer resumeSmall()
 	_, resumeLarge := q.large.pauseBackground()
 	defer resumeLarge()
-	_, resumeTransfers := q.transfers.pauseBackground()
+	_, resumeTransfers := q.backupTransfers.pauseBackground()
 	defer resumeTransfers()
 
 	select {

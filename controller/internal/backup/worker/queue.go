@@ -73,8 +73,9 @@ type Queue struct {
 	// reading and longReading have the slots for what the controller reads itself. The holder of such a slot never
 	// waits for scratch space, so a caller that already holds scratch space can wait for a slot without a deadlock.
 	reading, longReading pool
-	// transfers has the slots for the snapshots that the controller streams from etcd to a private store.
-	transfers pool
+	// transfers and backupTransfers have the slots for the snapshots that the controller streams from etcd to a private
+	// store, for restores and for backups. They are apart, so that neither waits for the other.
+	transfers, backupTransfers pool
 	// preemptedInVain has the namespaces whose restores have recently preempted the background Jobs, and have not got
 	// a worker since.
 	preemptedInVain *cache.Expiring
@@ -98,6 +99,7 @@ func NewQueue(o Options) *Queue {
 		reading:         pool{name: "reading", capacity: smallSlots},
 		longReading:     pool{name: "long-reading", capacity: smallSlots / 2},
 		transfers:       pool{name: "transfers", capacity: smallSlots},
+		backupTransfers: pool{name: "backup-transfers", capacity: MaxBackupTransfers},
 		preemptedInVain: cache.NewExpiring(),
 		excerptMemory:   semaphore.NewWeighted(maxAllExcerptsBytes),
 		idle:            map[idleKey]*idleEntry{},

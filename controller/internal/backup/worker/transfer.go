@@ -6,6 +6,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 )
 
+// MaxBackupTransfers is how many transfers of backups fit into the controller's memory. A backup holds its etcd's lock
+// during TransferInBackground, so the caller must start no more than these.
+const MaxBackupTransfers = 8
+
 // Spool is the work of a transfer. It gets an empty workspace, in which it must reserve the space that it needs.
 type Spool func(context.Context, *scratch.Workspace) error
 
@@ -15,11 +19,11 @@ func (q *Queue) Transfer(ctx context.Context, namespace string, spool Spool) err
 	return q.transfers.withRestoreSlot(ctx, namespace, func(*slot) error { return q.inWorkspace(ctx, spool) })
 }
 
-// TransferInBackground is Transfer for a backup. It starts over if a restore needs its slot or its space.
+// TransferInBackground is Transfer for a backup. It starts over if a restore needs its space.
 func (q *Queue) TransferInBackground(ctx context.Context, namespace string, spool Spool) error {
 	for {
 		attempt, cancel := context.WithCancelCause(ctx)
-		s, err := q.transfers.acquire(attempt, namespace, func() { cancel(errPreempted) })
+		s, err := q.backupTransfers.acquire(attempt, namespace, func() { cancel(errPreempted) })
 		if err == nil {
 			err = q.inWorkspace(attempt, spool)
 			s.release()

@@ -29,7 +29,7 @@ func (r *Reconciler) nextForSlot(ctx context.Context, _ client.Object) []reconci
 		return nil
 	}
 
-	runningPerNamespace := map[string]int{}
+	runningPerNamespace := r.slots.transfersPerNamespace()
 	for i := range snapshots {
 		if inProgress(&snapshots[i]) {
 			runningPerNamespace[snapshots[i].Namespace]++

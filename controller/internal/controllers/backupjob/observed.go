@@ -159,6 +159,8 @@ type QueueFacts struct {
 	Store string
 	// RunningToStore is how many slots the other snapshots to that endpoint take.
 	RunningToStore int
+	// TransfersFull is true if the job needs a transfer, and the other transfers leave no slot for it.
+	TransfersFull bool
 }
 
 // SnapshotFacts describe the job's EtcdSnapshot.
@@ -313,8 +315,15 @@ func (s Observed) quorumGraceEnd() time.Time {
 	return since.Add(s.Limits.QuorumGrace)
 }
 
-// slotsFull reports whether the global limit or the limit of the job's store leaves no slot for its snapshot.
-func (s Observed) slotsFull() bool { return s.globalSlotsFull() || s.storeSlotsFull() }
+// slotsFull reports whether one of the limits leaves no slot for the job's snapshot.
+func (s Observed) slotsFull() bool {
+	return s.globalSlotsFull() || s.storeSlotsFull() || s.Queue.TransfersFull
+}
+
+// holdsLockWithoutSlot reports whether a job has lost its transfer in a restart, and other jobs have taken the slots.
+func (s Observed) holdsLockWithoutSlot() bool {
+	return s.Transfer.Private && s.Queue.HoldsLock && s.slotsFull()
+}
 
 func (s Observed) globalSlotsFull() bool { return s.Queue.Running >= s.Limits.MaxRunning }
 

@@ -104,7 +104,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 
 // init builds the state machine.
 func (r *Reconciler) init() {
-	// The wait for other transfers counts towards the job's deadline.
+	// The wait for scratch space counts towards the job's deadline.
 	ignoreWaiting := func(ctx context.Context, _ func(bool)) context.Context { return ctx }
 	r.transfers = statemachine.NewBackground[*observation](ignoreWaiting)
 	r.operation = statemachine.Operation[*backupsv1alpha1.BackupJob, Observed, *reconcileContext, Stage]{

@@ -36,8 +36,10 @@ var createRules = []rule{
 	statemachine.On("AwaitCredentials", credentialsAre(CredentialsMissing), awaitCredentials),
 	statemachine.On("CredentialsInvalid", credentialsAre(CredentialsInvalid), credentialsInvalid),
 	statemachine.On("AwaitLock", func(s Observed) bool { return s.Queue.Ahead != "" }, awaitLockAfterStart),
+	statemachine.On("YieldLock", Observed.holdsLockWithoutSlot, yieldLock),
 	statemachine.On("NoSlot", Observed.globalSlotsFull, awaitGlobalSlot),
 	statemachine.On("StoreBusy", Observed.storeSlotsFull, awaitStoreSlot),
+	statemachine.On("TransfersBusy", func(s Observed) bool { return s.Queue.TransfersFull }, awaitTransferSlot),
 	statemachine.On("StartTransfer", Observed.canTransfer, requestTransfer),
 	statemachine.On("CreateSnapshot", credentialsAre(CredentialsUsable), requestSnapshot),
 }
@@ -212,6 +214,9 @@ func (rc *reconcileContext) createSnapshot(ctx context.Context) error {
 	key := snapshotKey(rc.job, o)
 	if err := rc.reserveSlot(ctx, key, &o.state); err != nil {
 		return err
+	}
+	if o.state.Queue.TransfersFull {
+		return fault.Waitingf(backupsv1alpha1.ReasonWaitingForSlot, noTransferSlotMessage)
 	}
 	if o.state.slotsFull() {
 		return fault.Waitingf(backupsv1alpha1.ReasonWaitingForSlot, noSlotMessage, o.state.Limits.MaxRunning)

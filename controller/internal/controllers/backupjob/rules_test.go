@@ -86,6 +86,11 @@ func notStarted(s *Observed) {
 	s.Job.Phase = ""
 }
 
+func waitsForTransfer(s *Observed) {
+	s.Transfer.Private = true
+	s.Queue.TransfersFull = true
+}
+
 func waitsForLock(s *Observed) { s.Queue.Ahead = `RestoreJob "r" holds the lock` }
 func noQuorum(s *Observed)     { s.Cluster.Quorum.ReadyVoters = 1 }
 func withResolution(r Resolution) func(*Observed) {
@@ -755,6 +760,22 @@ var examples = []example{
 		message: "at most 1 at a time to https://s3.example",
 	},
 	{
+		name:     "the limits of transfers",
+		observed: with(ready, waitsForTransfer),
+		rule:     "TransfersBusy",
+		verb:     statemachine.Wait,
+		reason:   backupsv1alpha1.ReasonWaitingForSlot,
+		message:  "other transfers",
+	},
+	{
+		name:     "a job that waits for a transfer holds no lock",
+		observed: with(ready, waitsForTransfer, func(s *Observed) { s.Queue.HoldsLock = true }),
+		rule:     "YieldLock",
+		verb:     statemachine.Do,
+		action:   "ReleaseLock",
+		reason:   backupsv1alpha1.ReasonWaitingForSlot,
+	},
+	{
 		name:     "nothing blocks the job",
 		observed: ready,
 		rule:     "CreateSnapshot",
@@ -785,7 +806,7 @@ func TestDecide(t *testing.T) {
 }
 
 func TestDecideWarnsOnlyAboutUnusualWaits(t *testing.T) {
-	usual := []string{"Window", "Queue", "AwaitLock", "NoSlot", "StoreBusy", "SnapshotRunning", "TransferRunning"}
+	usual := []string{"Window", "Queue", "AwaitLock", "NoSlot", "StoreBusy", "TransfersBusy", "SnapshotRunning", "TransferRunning"}
 	for _, e := range examples {
 		if e.verb == statemachine.Wait {
 			require.Equal(t, !slices.Contains(usual, e.rule), isBlocked(Table.Decide(e.observed())), e.name)

@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
 // reservationTTL is how long a reservation lasts if its snapshot never appears in the cache.
@@ -25,9 +26,16 @@ const slotTTL = 10 * time.Minute
 // slots, so that tenants with an unresponsive store do not block the others.
 const slotSlowAfter = time.Minute
 
+// Transfers cost the controller's CPU, memory and scratch space, so they have limits of their own. Slow transfers do
+// not count towards maxRecentTransfers, but worker.MaxBackupTransfers bounds all of them.
+const (
+	maxRecentTransfers       = 4
+	maxTransfersPerNamespace = 2
+)
+
 // slots enforces the limits on concurrent snapshots: each running snapshot takes one slot. A new snapshot appears in
 // the cache only after a delay, so jobs that start together could exceed the limits. slots therefore holds a
-// reservation for each snapshot until it is in the cache.
+// reservation for each snapshot until it is in the cache. A transfer keeps its reservation until it ends.
 type slots struct {
 	mu sync.Mutex
 	// reservations has the names of the snapshots as its keys.
@@ -38,6 +46,8 @@ type reservation struct {
 	madeAt time.Time
 	// store is the S3 endpoint, if the job's class limits the snapshots to that endpoint.
 	store string
+	// transfer means that the controller takes the snapshot itself.
+	transfer bool
 }
 
 // These values say whether slots.observe also reserves a slot.
@@ -95,11 +105,13 @@ func (sl *slots) observe(
 		s.Queue.RunningToStore = sl.countTaken(own, snapshotsTo(store, cached), store, s.Limits.MaxPerStore, s.Now)
 	}
 
+	s.Queue.TransfersFull = s.Transfer.Private && sl.transfersFull(own, s.Now)
+
 	if reserve && !s.slotsFull() {
 		if sl.reservations == nil {
 			sl.reservations = map[types.NamespacedName]reservation{}
 		}
-		sl.reservations[own] = reservation{madeAt: s.Now, store: store}
+		sl.reservations[own] = reservation{madeAt: s.Now, store: store, transfer: s.Transfer.Private}
 	}
 	return nil
 }
@@ -111,7 +123,7 @@ func (sl *slots) dropReservations(cached []etcdv1alpha2.EtcdSnapshot, now time.T
 		delete(sl.reservations, client.ObjectKeyFromObject(&cached[i]))
 	}
 	for name, reserved := range sl.reservations {
-		if now.Sub(reserved.madeAt) > reservationTTL {
+		if !reserved.transfer && now.Sub(reserved.madeAt) > reservationTTL {
 			delete(sl.reservations, name)
 		}
 	}
@@ -124,23 +136,22 @@ func (sl *slots) countTaken(
 	own types.NamespacedName, cached []etcdv1alpha2.EtcdSnapshot, store string, limit int, now time.Time,
 ) int {
 	var recent, slow int
-	for i := range cached {
-		snapshot := &cached[i]
-		age := now.Sub(snapshot.CreationTimestamp.Time)
-		holdsSlot := inProgress(snapshot) && age < slotTTL
-		if !holdsSlot || client.ObjectKeyFromObject(snapshot) == own {
-			continue
-		}
-		if age >= slotSlowAfter {
-			slow++
-		} else {
+	count := func(since time.Time) {
+		if age := now.Sub(since); age < slotSlowAfter {
 			recent++
+		} else if age < slotTTL {
+			slow++
+		}
+	}
+	for i := range cached {
+		if snapshot := &cached[i]; inProgress(snapshot) && client.ObjectKeyFromObject(snapshot) != own {
+			count(snapshot.CreationTimestamp.Time)
 		}
 	}
 	for name, reserved := range sl.reservations {
 		forStore := store == anyStore || reserved.store == store
 		if forStore && name != own {
-			recent++
+			count(reserved.madeAt)
 		}
 	}
 
@@ -148,11 +159,42 @@ func (sl *slots) countTaken(
 	return recent + min(slow, maxSlow)
 }
 
+// transfersFull reports whether the transfers other than own leave no slot for it. The caller must hold the mutex.
+func (sl *slots) transfersFull(own types.NamespacedName, now time.Time) bool {
+	var all, recent, inNamespace int
+	for name, reserved := range sl.reservations {
+		if !reserved.transfer || name == own {
+			continue
+		}
+		all++
+		if now.Sub(reserved.madeAt) < slotSlowAfter {
+			recent++
+		}
+		if name.Namespace == own.Namespace {
+			inNamespace++
+		}
+	}
+	return all >= worker.MaxBackupTransfers || recent >= maxRecentTransfers || inNamespace >= maxTransfersPerNamespace
+}
+
+// transfersPerNamespace returns how many transfers each namespace has in progress.
+func (sl *slots) transfersPerNamespace() map[string]int {
+	sl.mu.Lock()
+	defer sl.mu.Unlock()
+	counts := map[string]int{}
+	for name, reserved := range sl.reservations {
+		if reserved.transfer {
+			counts[name.Namespace]++
+		}
+	}
+	return counts
+}
+
 // fastSlots returns how many slots slow snapshots cannot take. That is about a fifth of the limit. It is 0 for a limit
 // of 1, 1 for limits from 2 to 6, 2 for limits from 7 to 11, and so on.
 func fastSlots(limit int) int { return (limit + 3) / 5 }
 
-// release frees the slot of a snapshot that was not created.
+// release frees the slot of a snapshot that was not created, or of a transfer that has ended.
 func (sl *slots) release(own types.NamespacedName) {
 	sl.mu.Lock()
 	defer sl.mu.Unlock()

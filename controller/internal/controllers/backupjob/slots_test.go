@@ -40,3 +40,27 @@ func TestAFullStoreTakesNoSlotFromOtherStores(t *testing.T) {
 	all.release(types.NamespacedName{Name: "a"})
 	require.True(t, reserves("b", "first"))
 }
+
+func TestSlowTransfersLeaveSlotsForOthers(t *testing.T) {
+	var all slots
+	now := time.Now()
+	reserves := func(namespace, name string) bool {
+		s := Observed{Now: now, Limits: Limits{MaxRunning: DefaultMaxRunning}, Transfer: TransferFacts{Private: true}}
+		none := func() ([]etcdv1alpha2.EtcdSnapshot, error) { return nil, nil }
+		require.NoError(t, all.observe(types.NamespacedName{Namespace: namespace, Name: name}, &s, true, none))
+		return !s.slotsFull()
+	}
+	require.True(t, reserves("a", "1") && reserves("a", "2"))
+	require.False(t, reserves("a", "3"), "the namespace has its share")
+	require.True(t, reserves("b", "1") && reserves("b", "2"))
+	require.False(t, reserves("c", "1"), "four transfers are recent")
+
+	now = now.Add(2 * slotTTL)
+	require.False(t, reserves("a", "3"), "slow transfers count towards the share")
+	require.True(t, reserves("c", "1") && reserves("c", "2") && reserves("d", "1") && reserves("d", "2"))
+
+	now = now.Add(slotSlowAfter)
+	require.False(t, reserves("e", "1"), "eight transfers run")
+	all.release(types.NamespacedName{Namespace: "a", Name: "1"})
+	require.True(t, reserves("e", "1"))
+}

@@ -29,6 +29,8 @@ const (
 	transferStep = "transfer"
 	// recordTimeout bounds the write of the record for a transfer that was cancelled.
 	recordTimeout = 10 * time.Second
+	// maxSlowFailures limits the attempts that fail only after slotSlowAfter, as one does if etcd or the store stalls.
+	maxSlowFailures = 2
 )
 
 // transferBackoff spreads the attempts over about a minute. The job holds the etcd's lock meanwhile.
@@ -59,6 +61,20 @@ func (s Observed) canTransfer() bool {
 }
 
 const transferMessage = "the controller is transferring the snapshot to the private store"
+
+const noTransferSlotMessage = "waiting for other transfers to a private store"
+
+func awaitTransferSlot(Observed) Decision {
+	return decide.Wait(recheck, backupsv1alpha1.ReasonWaitingForSlot, noTransferSlotMessage).With(StageResolved)
+}
+
+// yieldLock lets restores go ahead while the job waits for a slot.
+func yieldLock(Observed) Decision {
+	release := func(rc *reconcileContext, ctx context.Context) error { return rc.releaseLock(ctx, &rc.observation) }
+	return decide.Do(action{Name: "ReleaseLock", Do: release}, backupsv1alpha1.ReasonWaitingForSlot, noTransferSlotMessage).
+		Requeue(recheck).
+		With(StageResolved)
+}
 
 func requestTransfer(Observed) Decision {
 	start := action{Name: "StartTransfer", Do: (*reconcileContext).createSnapshot}
@@ -234,9 +250,14 @@ func (t *transfer) recordCancelled(ctx context.Context) {
 // withRetries repeats do until it succeeds or fails for good, and returns its last error.
 func withRetries(ctx context.Context, do func() error) error {
 	err := ctx.Err()
+	slowAttempts := 0
 	_ = wait.ExponentialBackoffWithContext(ctx, transferBackoff, func(context.Context) (done bool, _ error) {
+		began := time.Now()
 		err = do()
-		return err == nil || fault.ClassOf(err) == fault.Terminal, nil
+		if time.Since(began) >= slotSlowAfter {
+			slowAttempts++
+		}
+		return err == nil || fault.ClassOf(err) == fault.Terminal || slowAttempts >= maxSlowFailures, nil
 	})
 	return err
 }

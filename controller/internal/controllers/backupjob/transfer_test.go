@@ -5,6 +5,7 @@ import (
 	"io"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"filippo.io/age"
@@ -93,6 +94,49 @@ func TestATransferStartsAgainAfterARestart(t *testing.T) {
 	s.requireSucceeded(j)
 	require.Empty(t, s.snapshots())
 	require.Regexp(t, `/etcd/~[0-9a-f-]{36}/nightly-\w{8}\.db\.zst\.age$`, s.backup(j.Name).Status.Artifact.URI)
+}
+
+func TestAJobThatWaitsForATransferHoldsNoLock(t *testing.T) {
+	s := newFixture(t)
+	transferrer := s.makePrivate(true)
+	j := s.job("nightly")
+	holdsLock := func() bool {
+		o, err := s.r.observe(t.Context(), j)
+		require.NoError(t, err)
+		require.NoError(t, s.r.observeLock(t.Context(), j, &o))
+		return o.state.Queue.HoldsLock
+	}
+	s.converge(j)
+	require.True(t, holdsLock())
+
+	s.restart(j)
+	other := client.ObjectKey{Namespace: s.namespace, Name: "other"}
+	running := reservation{madeAt: s.r.Now(), transfer: true}
+	s.r.slots.reservations = map[client.ObjectKey]reservation{other: running, {Namespace: s.namespace, Name: "third"}: running}
+	s.converge(j)
+	s.requireWaiting(j, backupsv1alpha1.ReasonWaitingForSlot, "other transfers")
+	require.False(t, holdsLock())
+
+	s.r.slots.release(other)
+	s.converge(j)
+	require.True(t, holdsLock())
+	transferrer.results <- nil
+	s.awaitTransfer()
+	s.converge(j)
+	s.requireSucceeded(j)
+}
+
+func TestAStalledTransferIsRepeatedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		attempts := 0
+		err := withRetries(t.Context(), func() error {
+			attempts++
+			time.Sleep(time.Minute)
+			return io.ErrNoProgress
+		})
+		require.ErrorIs(t, err, io.ErrNoProgress)
+		require.Equal(t, 2, attempts)
+	})
 }
 
 func TestATransferNeverOverwritesTheObjectOfABackup(t *testing.T) {
