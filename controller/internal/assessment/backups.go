@@ -225,12 +225,12 @@ func (s *backupSummary) add(backup *backupsv1alpha1.Backup, cluster *unstructure
 	if usable != nil {
 		s.newest = newerBackup(s.newest, usable)
 		s.restorability.add(backup, usable)
-		if deletionmark.IsVerified(backup) {
+		if deletionmark.IsVerified(backup) && !deletionmark.IsUndecryptable(backup) {
 			s.newestVerified = newerBackup(s.newestVerified, usable)
 		}
 	}
-	if deletionmark.IsMisplaced(backup) {
-		s.restorability.addMisplaced(backup)
+	if deletionmark.IsOutOfReach(backup) {
+		s.restorability.addOutOfReach(backup)
 	}
 
 	s.audit.add(backup, usable)
@@ -247,7 +247,7 @@ func (s *backupSummary) add(backup *backupsv1alpha1.Backup, cluster *unstructure
 // offeredBase returns the base that a Backup is, and whether users may see the period that can be restored from it.
 func offeredBase(backup *backupsv1alpha1.Backup) (changelogstate.Base, bool) {
 	base, offered := changelogstate.OfferedBase(backup)
-	return base, offered && !deletionmark.IsMisplaced(backup)
+	return base, offered && !deletionmark.IsOutOfReach(backup)
 }
 
 // addMirrorState records the off-site copies of a Backup. usable is the result of describeIfUsable, and may be nil.

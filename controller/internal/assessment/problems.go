@@ -44,7 +44,7 @@ func (e *Etcd) problems() []problem {
 		withArea(protectionv1alpha1.AreaChangeLog, e.changeLogProblems()),
 		e.deniedProblems(e.denials()),
 		withArea(protectionv1alpha1.AreaChangeLog, e.heldLogProblems()),
-		withArea(protectionv1alpha1.AreaBackups, e.misplacedProblems()),
+		withArea(protectionv1alpha1.AreaBackups, e.outOfReachProblems()),
 	)
 }
 

@@ -20,10 +20,10 @@ func ReadyCondition(protection protectionv1alpha1.Protection, attention []protec
 		}
 	}
 	for _, p := range attention {
-		olderIsMisplaced := p.Warning && p.Reason == protectionv1alpha1.ProblemStoreUnreadable
+		olderIsOutOfReach := p.Warning && p.Reason == protectionv1alpha1.ProblemStoreUnreadable
 		olderHoldsLog := p.Reason == protectionv1alpha1.ProblemChangeLogHeld
 		harmlessDenial := p.Warning && p.Reason == protectionv1alpha1.ProblemStoreDenied
-		if !olderIsMisplaced && !olderHoldsLog && !harmlessDenial {
+		if !olderIsOutOfReach && !olderHoldsLog && !harmlessDenial {
 			return metav1.Condition{Type: ready, Status: metav1.ConditionFalse, Reason: p.Reason, Message: p.Message}
 		}
 	}

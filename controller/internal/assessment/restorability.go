@@ -38,8 +38,8 @@ type restorability struct {
 	newestChecked backupEvidence
 	// newestBase is the newest base of a change log.
 	newestBase backupEvidence
-	// newestMisplaced is the newest Backup that its strategy cannot locate, or nil.
-	newestMisplaced *protectionv1alpha1.Backup
+	// newestOutOfReach is the newest Backup that its strategy cannot locate or that no identity decrypts, or nil.
+	newestOutOfReach *protectionv1alpha1.Backup
 	// sizes are those of newestMeasured, the newest Backup that records them.
 	sizes          snapshotinfo.DataSizes
 	newestMeasured *protectionv1alpha1.Backup
@@ -73,10 +73,10 @@ func (r *restorability) add(backup *backupsv1alpha1.Backup, usable *protectionv1
 	}
 }
 
-// addMisplaced includes a Backup that its strategy cannot locate. One that is marked for deletion counts too, because
+// addOutOfReach includes a Backup that is misplaced or undecryptable. One that is marked for deletion counts too, because
 // that deletion waits.
-func (r *restorability) addMisplaced(backup *backupsv1alpha1.Backup) {
-	r.newestMisplaced = newerBackup(r.newestMisplaced, &protectionv1alpha1.Backup{
+func (r *restorability) addOutOfReach(backup *backupsv1alpha1.Backup) {
+	r.newestOutOfReach = newerBackup(r.newestOutOfReach, &protectionv1alpha1.Backup{
 		Name:       backup.Name,
 		TakenAt:    backup.Spec.TakenAt,
 		StoreError: storeFailure(backup).Message,
@@ -136,10 +136,10 @@ func (e *Etcd) StoreUnreadable() bool {
 	})
 }
 
-// misplacedProblems warns of older Backups that cannot be restored. Once there is a Backup at the store's new address,
-// nothing else shows that the move has not been declared.
-func (e *Etcd) misplacedProblems() []problem {
-	backup := e.backups.restorability.newestMisplaced
+// outOfReachProblems warns of older Backups that cannot be restored. Once there is a Backup at the store's new address,
+// or for a new identity, nothing else shows that.
+func (e *Etcd) outOfReachProblems() []problem {
+	backup := e.backups.restorability.newestOutOfReach
 	if backup == nil || len(e.storeProblems()) > 0 {
 		return nil
 	}

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
@@ -93,9 +94,30 @@ func IsMisplacedReason(reason string) bool {
 	return reason == backupsv1alpha1.ReasonDestinationMismatch || reason == backupsv1alpha1.ReasonStrategyNotFound
 }
 
+// IsUndecryptable reports whether the Secret of a Backup's private store is missing, invalid, or lacks its identity. Like a
+// misplaced Backup it stays usable, because an administrator can correct that Secret.
+func IsUndecryptable(backup *backupsv1alpha1.Backup) bool {
+	stored := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionStored)
+	return stored != nil && IsUndecryptableReason(backup, stored.Reason)
+}
+
+// IsUndecryptableReason reports whether the reason of a failed read means that a Backup is undecryptable.
+func IsUndecryptableReason(backup *backupsv1alpha1.Backup, reason string) bool {
+	artifact := backup.Status.Artifact
+	if reason != backupsv1alpha1.ReasonCredentialsSecretInvalid || artifact == nil {
+		return false
+	}
+	return backupstrategy.S3Object{Key: artifact.URI}.Encrypted()
+}
+
+// IsOutOfReach reports whether a Backup cannot be read from its store until an administrator corrects a strategy or a Secret.
+func IsOutOfReach(backup *backupsv1alpha1.Backup) bool {
+	return IsMisplaced(backup) || IsUndecryptable(backup)
+}
+
 // CanReplaceOlder reports whether a Backup can replace older Backups of its lineage, so that they may be deleted.
 func CanReplaceOlder(backup *backupsv1alpha1.Backup) bool {
-	if !IsUsable(backup) || backupsv1alpha1.IsImported(backup) {
+	if !IsUsable(backup) || IsUndecryptable(backup) || backupsv1alpha1.IsImported(backup) {
 		return false
 	}
 	// A Backup has a flaw if it is a safety snapshot, or if all its control planes are half restored.

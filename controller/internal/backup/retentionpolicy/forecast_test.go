@@ -134,3 +134,23 @@ func TestAnUndeclaredMoveOfTheStoreExpiresNoBackup(t *testing.T) {
 
 	require.Equal(t, beforeMove, f.Verdicts(backups))
 }
+
+func TestAnUndecryptableBackupNeitherCountsNorExpires(t *testing.T) {
+	policy := backupstrategy.Retention{MaxCount: 2}
+	f := Forecast{Policies: map[string]backupstrategy.Retention{"nightly": policy}, Now: now,
+		Plans:   []backupsv1alpha1.Plan{reportingPlan("nightly", policy, "")},
+		Cluster: etcdv1alpha2.WholeCluster()}
+	f.Cluster.SetUID("running")
+	for i := range threeNights() {
+		backups := threeNights()
+		require.True(t, f.Verdicts(backups)[backups[2].Name].deletes())
+
+		backups[i].Status.Artifact = &backupsv1alpha1.BackupArtifact{URI: "s3://b/~11111111-1111-4111-8111-111111111111/s.db.zst.age"}
+		backups[i].Status.Conditions = []metav1.Condition{{
+			Type: backupsv1alpha1.ConditionStored, Status: metav1.ConditionUnknown, Reason: backupsv1alpha1.ReasonCredentialsSecretInvalid,
+		}}
+		for name, verdict := range f.Verdicts(backups) {
+			require.False(t, verdict.deletes(), "Backup %d is undecryptable, and %s expires", i, name)
+		}
+	}
+}

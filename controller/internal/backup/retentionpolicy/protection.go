@@ -18,6 +18,9 @@ func (s Scope) whyProtected(backup *backupsv1alpha1.Backup, restores []backupsv1
 	if deletionmark.DeletionBegun(backup) {
 		return "its deletion was cancelled; waits for a verification"
 	}
+	if deletionmark.IsUndecryptable(backup) {
+		return "no identity decrypts it"
+	}
 
 	if job := FailedRestoreOf(backup, restores); job != "" {
 		return "failed RestoreJob " + job + " keeps it until that job is deleted"

@@ -43,7 +43,7 @@ func readBoundary(
 	case !o.target.Matches(b.Spec.ApplicationRef):
 		return nil, command.Errorf(command.ExitUsage, "%s is of etcd %q: remove %s",
 			ref, b.Spec.ApplicationRef.Name, o.target.Flag())
-	case !deletionmark.IsUsable(b) || deletionmark.IsMisplaced(b):
+	case !deletionmark.IsUsable(b) || deletionmark.IsOutOfReach(b):
 		return nil, command.Errorf(command.ExitFailed,
 			"%s cannot be restored, so it replaces no older Backup. Take another, or find the cause with: %s",
 			ref, hints.Plugin("why", ref.Arg()))

@@ -194,7 +194,7 @@ func verificationOf(b *backupsv1alpha1.Backup) string {
 }
 
 // changeLogBaseOf describes a Backup that is a usable base. It returns nil for any other Backup, including a base that
-// has expired or is misplaced, or whose signing key is no longer trusted.
+// has expired or is out of reach, or whose signing key is no longer trusted.
 func changeLogBaseOf(b *backupsv1alpha1.Backup) *changeLogBase {
 	base, isBase := changelogstate.BaseOf(b)
 	if !isBase || b.Status.Phase == "" {
@@ -202,7 +202,7 @@ func changeLogBaseOf(b *backupsv1alpha1.Backup) *changeLogBase {
 	}
 	// The controller sets Expires only once the base is too old, so it need not be compared with the current time.
 	expired := !base.Expires.IsZero()
-	if expired || base.Untrusted || deletionmark.IsMisplaced(b) || deletionmark.DeletionBegun(b) {
+	if expired || base.Untrusted || deletionmark.IsOutOfReach(b) || deletionmark.DeletionBegun(b) {
 		return nil
 	}
 	return &changeLogBase{

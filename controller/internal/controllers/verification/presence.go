@@ -272,7 +272,7 @@ func (r *Reconciler) runRound(
 	// The results are saved oldest first, because a failure of the newest good Backup triggers a new backup. In the
 	// opposite order, each missing Backup in turn would be the newest good Backup, and would trigger its own.
 	failingSince := map[types.UID]time.Time{}
-	for _, backup := range oldestFirst {
+	for _, backup := range undecryptableFirst(oldestFirst, results) {
 		result, probed := results[backup.uid]
 		if !probed || result.knownMissing() {
 			continue
@@ -301,12 +301,28 @@ func (r *Reconciler) runRound(
 	return nil
 }
 
+// undecryptableFirst moves the undecryptable Backups to the front. Retention must stop counting them before an older
+// Backup, whose identity has returned, can expire again.
+func undecryptableFirst(backups []backupSummary, results map[types.UID]probeResult) []backupSummary {
+	var first, others []backupSummary
+	for _, backup := range backups {
+		if results[backup.uid].undecryptable {
+			first = append(first, backup)
+		} else {
+			others = append(others, backup)
+		}
+	}
+	return append(first, others...)
+}
+
 // nextSteps decides whether a probe's result is saved in the Backup's status now, and whether the probe is repeated.
 func (r probeResult) nextSteps(watchedClosely bool, failingFor time.Duration) (save, repeat bool) {
 	isOrWasMisplaced := r.misplaced || r.wasMisplaced
 	switch {
 	case r.finding == present:
 		return r.changed, false
+	case r.undecryptable:
+		return r.changed, watchedClosely
 	case r.finding == unreadable && isOrWasMisplaced:
 		// That state follows from the strategy, so neither its start nor its end needs a confirmation.
 		return r.changed, false
@@ -349,7 +365,7 @@ func (r *Reconciler) probeDueBackups(
 		if result.misplaced != result.wasMisplaced {
 			newestWasRelocated = true
 		}
-		if result.finding == unreadable && !result.misplaced {
+		if result.finding == unreadable && !result.misplaced && !result.undecryptable {
 			storeIsUnreadable = true
 		}
 	}
@@ -367,8 +383,17 @@ func (r *Reconciler) probeDueBackups(
 		due := urgent || hasTurn(backup.uid, state.lastRound, round)
 		if due && !storeIsUnreadable {
 			result := probe(backup)
-			concernsOneBackup := result.refused || result.misplaced
+			concernsOneBackup := result.refused || result.misplaced || result.undecryptable
 			storeIsUnreadable = result.finding == unreadable && !concernsOneBackup
+		}
+	}
+
+	// An edit of the identities may concern any other Backup.
+	if slices.ContainsFunc(slices.Collect(maps.Values(results)), probeResult.identitiesChanged) {
+		for _, backup := range oldestFirst {
+			if _, probed := results[backup.uid]; !probed {
+				probe(backup)
+			}
 		}
 	}
 	return results

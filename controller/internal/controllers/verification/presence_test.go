@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
@@ -128,6 +129,23 @@ func TestAnOlderBackupWhoseObjectExpiredFailsWithinADay(t *testing.T) {
 	f.runFor(roundInterval)
 	require.Equal(t, backupsv1alpha1.BackupFailed, f.backups["old"].Status.Phase)
 	require.Equal(t, "Stored", f.level("new"))
+}
+
+func TestAWrongIdentityShowsOnAllBackupsInOneRound(t *testing.T) {
+	f := newFakeBucket(t, "old", "middle", "new")
+	for _, b := range f.backups {
+		b.Status.Artifact.URI = "s3://b/a/~11111111-1111-4111-8111-111111111111/s.db.zst.age"
+		require.NoError(t, f.r.Update(t.Context(), b))
+	}
+	wrong := fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid, "no identity decrypts it")
+	for _, errs := range []map[string]error{{"old": wrong, "middle": wrong, "new": wrong}, {"middle": wrong}} {
+		f.errs = errs
+		f.runFor(roundInterval)
+		for name, b := range f.backups {
+			require.Equal(t, errs[name] != nil, deletionmark.IsUndecryptable(b), name)
+			require.True(t, deletionmark.IsUsable(b), "%s does not count as corrupt", name)
+		}
+	}
 }
 
 func TestAnArchivedBackupDoesNotHideAMissingOne(t *testing.T) {

@@ -54,6 +54,18 @@ type probeResult struct {
 	misplaced bool
 	// wasMisplaced means that the Backup's status says so.
 	wasMisplaced bool
+	// undecryptable means that a private store's Secret lacks the Backup's identity.
+	undecryptable bool
+	// wasUndecryptable means that the Backup's status says so.
+	wasUndecryptable bool
+}
+
+// identitiesChanged reports whether the Backup has become undecryptable, or can be decrypted again.
+func (r probeResult) identitiesChanged() bool {
+	if r.wasUndecryptable {
+		return r.finding == present
+	}
+	return r.undecryptable
 }
 
 // knownMissing reports whether the object is missing, and the Backup's status already shows that only a mirror has it.
@@ -95,6 +107,9 @@ func compareWithStatus(b *backupsv1alpha1.Backup, problem error) probeResult {
 		refused:      errors.Is(problem, store.ErrRefused),
 		misplaced:    deletionmark.IsMisplacedReason(fault.ReasonOf(problem, "")),
 		wasMisplaced: deletionmark.IsMisplaced(b),
+
+		undecryptable:    deletionmark.IsUndecryptableReason(b, fault.ReasonOf(problem, "")),
+		wasUndecryptable: deletionmark.IsUndecryptable(b),
 	}
 	switch result.finding {
 	case present:
