@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -44,6 +45,7 @@ type largePlatform struct {
 	*harness.Platform
 	applications int
 	tls          *etcdv1alpha2.TLSSpec
+	etcd         *clientv3.Client
 	resolve      string
 	snapshotTime time.Duration // how long each snapshot takes
 	running      atomic.Int32  // snapshots in progress
@@ -77,7 +79,7 @@ func newLargePlatform(b *testing.B, applications int, tls *etcdv1alpha2.TLSSpec)
 	server, err := etcdserver.Start(ctx, binaries[0], filepath.Join(b.TempDir(), "data"))
 	require.NoError(b, err)
 	b.Cleanup(server.Stop)
-	g := &largePlatform{Platform: p, applications: applications, tls: tls, resolve: "--etcd-resolve=*=" + server.Address}
+	g := &largePlatform{Platform: p, applications: applications, tls: tls, etcd: server.Client, resolve: "--etcd-resolve=*=" + server.Address}
 	g.each(b, (applications+perTenant-1)/perTenant, func(ctx context.Context, i int) error {
 		if err := e.Namespace(ctx, tenantOf(i*perTenant)); err != nil {
 			return err
