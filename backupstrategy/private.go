@@ -187,16 +187,41 @@ func (t Trust) checkOwner(b *backupsv1alpha1.Backup, folder trustedDestination) 
 		return nil
 	}
 	if !folder.Encrypted() {
-		// A namespace from before the switch has written the plain folder with a key of its own.
+		// A Backup from before the switch was written with the namespace's own key. The namespace's age is not enough,
+		// because an even earlier namespace may have used the folder.
 		switched := meta.FindStatusCondition(t.Strategy.Status.Conditions, strategyv1alpha1.ConditionPrivate)
 		if switched == nil {
 			return fault.Waitingf(backupsv1alpha1.ReasonWaitingForStrategy,
 				"the controller has not set the condition %s of strategy %q yet", strategyv1alpha1.ConditionPrivate, t.Strategy.Name)
 		}
-		if !t.Namespace.GetCreationTimestamp().After(switched.LastTransitionTime.Time) {
+		switchedAt := switched.LastTransitionTime.Time
+		if !t.Namespace.GetCreationTimestamp().After(switchedAt) && !b.CreationTimestamp.After(switchedAt) {
 			return nil
 		}
 	}
-	return destinationMismatch(b, "folder %q belongs to an earlier namespace of this name. If that was the same tenant, "+
-		"an administrator can add %s to the annotation %s of the namespace", folder.Prefix, owner, AnnotationInheritedFolders)
+	return destinationMismatch(b, "folder %q may belong to %s", folder.Prefix, earlierNamespace(owner))
+}
+
+// CheckCopyOwner returns an error unless a mirror's copy may stand in for a trusted object. copyUID is the NamespaceUID
+// in the copy's manifest. It applies with every strategy, because a Backup chooses its own.
+func CheckCopyOwner(object S3Object, copyUID string, readNamespace func() (metav1.Object, error)) error {
+	if copyUID == object.Folder().NamespaceUID() && (object.Private || copyUID == "") {
+		return nil
+	}
+	if copyUID == "" {
+		return fault.Terminalf(backupsv1alpha1.ReasonDestinationMismatch,
+			"it is the copy of a snapshot in another folder than the Backup's: import it to get a Backup of its own")
+	}
+
+	namespace, err := readNamespace()
+	if err != nil || ownsOrInherits(namespace, copyUID) {
+		return err
+	}
+	return fault.Terminalf(backupsv1alpha1.ReasonDestinationMismatch, "it belongs to %s", earlierNamespace(copyUID))
+}
+
+// earlierNamespace ends a refusal with its remedy.
+func earlierNamespace(owner string) string {
+	return fmt.Sprintf("an earlier namespace of this name. If that was the same tenant, "+
+		"an administrator can add %s to the annotation %s of the namespace", owner, AnnotationInheritedFolders)
 }

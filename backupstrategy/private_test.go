@@ -29,6 +29,7 @@ type privateCase struct {
 	application string
 	values      map[string]any
 	claimed     Destination
+	created     time.Time
 }
 
 func newPrivateCase() *privateCase {
@@ -50,6 +51,7 @@ func (c *privateCase) s3() *strategyv1alpha1.EtcdS3 { return c.strategy.Spec.Tem
 
 func (c *privateCase) predateSwitch() {
 	c.namespace.CreationTimestamp = metav1.NewTime(switchedAt.Add(-time.Hour))
+	c.created = switchedAt
 }
 
 func (c *privateCase) build(t *testing.T) (*backupsv1alpha1.Backup, Trust) {
@@ -59,6 +61,7 @@ func (c *privateCase) build(t *testing.T) (*backupsv1alpha1.Backup, Trust) {
 		Artifact: backupsv1alpha1.BackupArtifact{URI: c.claimed.URI("b-1")},
 	})
 	require.NoError(t, err)
+	backup.CreationTimestamp = metav1.NewTime(c.created)
 	class := backupsv1alpha1.BackupClass{Name: "c"}
 	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{
 		{StrategyRef: StrategyRef("s"), Application: backupsv1alpha1.ApplicationSelector{Kind: "Etcd"}},
@@ -72,7 +75,7 @@ func (c *privateCase) build(t *testing.T) (*backupsv1alpha1.Backup, Trust) {
 
 func TestAPrivateStoreServesOnlyTheFoldersOfANamespace(t *testing.T) {
 	const earlier = "a/etcd/~" + earlierUID + "/"
-	const otherOwner = "belongs to an earlier namespace"
+	const otherOwner = "may belong to an earlier namespace"
 	for name, test := range map[string]struct {
 		edit    func(*privateCase)
 		refusal string
@@ -99,6 +102,11 @@ func TestAPrivateStoreServesOnlyTheFoldersOfANamespace(t *testing.T) {
 				`[{"endpoint":"https://s3.example","bucket":"backups","key":"a/etcd","credentialsSecretRef":{"name":"revoked"}}]`
 		}},
 		"the plain folder of a later namespace": {func(c *privateCase) { c.claimed.Prefix = "a/etcd/" }, otherOwner},
+		"a later Backup in the plain folder of an old namespace": {func(c *privateCase) {
+			c.predateSwitch()
+			c.claimed.Prefix = "a/etcd/"
+			c.created = switchedAt.Add(time.Second)
+		}, otherOwner},
 		"an inherited plain folder": {edit: func(c *privateCase) {
 			c.claimed.Prefix = "a/etcd/"
 			Inherit(c.namespace, Destination{Prefix: "a/etcd/", Private: true})
@@ -138,6 +146,25 @@ func TestAPrivateStoreServesOnlyTheFoldersOfANamespace(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestACopyStandsInOnlyForItsOwnNamespace(t *testing.T) {
+	own := Destination{Prefix: "a/etcd/", Private: true}.OfNamespace(ownUID).Snapshot("b", "")
+	notPrivate := Destination{Prefix: "a/etcd/"}.Snapshot("b", "")
+	namespace := &corev1.Namespace{Name: "a", UID: ownUID}
+	check := func(object S3Object, copyUID string) error {
+		return CheckCopyOwner(object, copyUID, func() (metav1.Object, error) { return namespace, nil })
+	}
+
+	require.NoError(t, check(own, ownUID))
+	require.NoError(t, check(notPrivate, ownUID))
+	require.NoError(t, check(notPrivate, ""))
+	require.ErrorContains(t, check(own, ""), "another folder")
+	require.ErrorContains(t, check(own, earlierUID), "add "+earlierUID)
+	require.ErrorContains(t, check(notPrivate, earlierUID), "add "+earlierUID)
+
+	Inherit(namespace, own.Folder().OfNamespace(earlierUID))
+	require.NoError(t, check(notPrivate, earlierUID))
 }
 
 func TestAPlainFolderWaitsForTheTimeOfTheSwitch(t *testing.T) {

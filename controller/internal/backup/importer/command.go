@@ -84,7 +84,8 @@ func (o *Options) Run(ctx context.Context, connect func() (client.Client, error)
 	inventory.Newest = o.newest
 	inventory.Lineage = o.lineage
 
-	imp := Importer{Client: c, DryRun: o.DryRun, Inherit: o.Tenant != ""}
+	// Several tenants may have had the namespace's name, so the name alone selects none of their folders.
+	imp := Importer{Client: c, DryRun: o.DryRun, Inherit: o.Tenant != "" && o.lineage != ""}
 	if o.writeCredentials {
 		if inventory.Destinations.Private() {
 			return nil, fmt.Errorf("BackupClass %q has a private store, whose key no tenant needs: leave out --write-keys", o.Class)

@@ -11,6 +11,7 @@ import (
 
 	"filippo.io/age"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -122,15 +123,37 @@ func (inv *Inventory) decryptDocument(ctx context.Context, item *Item) ([]byte, 
 	return document, nil
 }
 
+// privateFolder returns the folder of a private store that the item's Backup needs access to, if any. The copy of an
+// encrypted snapshot needs that access with any BackupClass.
+func (i *Item) privateFolder() backupstrategy.Destination {
+	if i.mirrored != nil && i.namespaceUID != "" {
+		return backupstrategy.Destination{Private: true}.OfNamespace(types.UID(i.namespaceUID))
+	}
+	return i.request.Destination
+}
+
+// NeedsPrivateFolder reports whether IsForeignTo can be true for some namespace.
+func (i *Item) NeedsPrivateFolder() bool { return i.privateFolder().Private }
+
 // IsForeignTo reports whether the item's Backup would open a folder of a private store to a namespace that has no access
 // to it yet. That folder is of an earlier namespace of the same name, or from before the store became private.
 func (i *Item) IsForeignTo(namespace *corev1.Namespace) bool {
-	return i.request.Destination.Private && backupstrategy.Inherit(namespace.DeepCopy(), i.request.Destination)
+	return backupstrategy.Inherit(namespace.DeepCopy(), i.privateFolder())
+}
+
+// refuseAsForeign says how to import the item on purpose.
+func (i *Item) refuseAsForeign() {
+	remedy := fmt.Sprintf("import it with --tenant %s --lineage %s", i.Namespace, i.Lineage)
+	if i.Lineage == "" {
+		remedy = fmt.Sprintf("add %s to the annotation %s of the namespace, and import again",
+			cmp.Or(i.namespaceUID, backupstrategy.PlainFolder), backupstrategy.AnnotationInheritedFolders)
+	}
+	i.refuse("its folder may be that of an earlier namespace of this name: if the present tenant may have that data, %s", remedy)
 }
 
 // inheritFolder lets the item's namespace use the item's folder, or refuses the item.
 func (imp Importer) inheritFolder(ctx context.Context, item *Item) error {
-	if !item.request.Destination.Private {
+	if !item.NeedsPrivateFolder() {
 		return nil
 	}
 	return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
@@ -142,15 +165,14 @@ func (imp Importer) inheritFolder(ctx context.Context, item *Item) error {
 		case !item.IsForeignTo(namespace):
 			return nil
 		case !imp.Inherit:
-			item.refuse("its folder may be that of an earlier namespace of this name: "+
-				"if the present tenant may have that data, import it with --tenant %s", item.Namespace)
+			item.refuseAsForeign()
 			return nil
 		case imp.DryRun:
 			return nil
 		}
 
 		patch := client.MergeFromWithOptions(namespace.DeepCopy(), client.MergeFromWithOptimisticLock{})
-		backupstrategy.Inherit(namespace, item.request.Destination)
+		backupstrategy.Inherit(namespace, item.privateFolder())
 		if err := imp.Client.Patch(ctx, namespace, patch); err != nil {
 			return fmt.Errorf("set annotation %s of namespace %q: %w",
 				backupstrategy.AnnotationInheritedFolders, item.Namespace, err)

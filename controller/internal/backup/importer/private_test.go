@@ -95,7 +95,9 @@ func (f *privateFixture) store(folder, name string) string {
 	require.NoError(f.t, f.bucket.Put(f.t.Context(), key, storetest.Content(content)))
 	b := builder.Backup("a", name).TakenAt(time.Unix(1e9, 0)).
 		WithArtifact(backupsv1alpha1.BackupArtifact{SizeBytes: 100, Checksum: fmt.Sprintf("sha256:%x", sha256.Sum256(content))}).Build()
-	manifest, err := backupstrategy.NewManifest(b, key, nil).Encode()
+	description := backupstrategy.NewManifest(b, key, nil)
+	description.Lineage = namespaceUIDOf(key)
+	manifest, err := description.Encode()
 	require.NoError(f.t, err)
 	require.NoError(f.t, f.server.Put(f.t.Context(), key+backupstrategy.ManifestSuffix, manifest, nil))
 	return key
@@ -120,16 +122,20 @@ func (f *privateFixture) inherited() string {
 	return namespace.Annotations[backupstrategy.AnnotationInheritedFolders]
 }
 
-func TestOnlyASelectedTenantGetsTheFolderOfAnEarlierNamespace(t *testing.T) {
+func TestOnlyASelectedLineageGetsTheFolderOfAnEarlierNamespace(t *testing.T) {
 	f := newPrivateFixture(t)
 	own, earlier := f.store(presentFolder, "own"), f.store(earlierFolder, "earlier")
 
 	items := f.run(ErrRefused)
 	require.Equal(t, Imported, items[own].Outcome, items[own].Problem)
 	require.EqualValues(t, 100, items[own].SizeBytes)
-	require.Contains(t, items[earlier].Problem, "--tenant a")
+	require.Contains(t, items[earlier].Problem, "--tenant a --lineage "+earlierUID)
 
+	f.store("here/a/etcd/~33333333-3333-3333-3333-333333333333/", "of-another-tenant")
 	f.options.Tenant = "a"
+	require.Equal(t, Refused, f.run(ErrRefused)[earlier].Outcome)
+
+	f.options.lineage = earlierUID
 	f.options.DryRun = true
 	require.Equal(t, Found, f.run(nil)[earlier].Outcome)
 	require.Empty(t, f.inherited())
@@ -225,6 +231,7 @@ func TestACopyFindsTheFolderOfItsSnapshot(t *testing.T) {
 		inventory := &Inventory{Mirror: &Mirror{Mirror: &mirroring.Mirror{}}, Destinations: class}
 		inventory.fillFromCopy(item, mirror.Manifest{Name: mirror.Name{Namespace: "a", Application: "etcd"}, Backup: description})
 		require.Empty(t, item.Problem)
+		require.True(t, item.IsForeignTo(&corev1.Namespace{UID: presentUID}), "with any class")
 		return item.Object().Key
 	}
 	require.Equal(t, key, keyIn(privateDestinations()))

@@ -322,7 +322,7 @@ func (v *Verifier) Copy(
 func (v *Verifier) TestRestoreCopy(ctx context.Context, m *mirroring.Mirror, stored mirror.Stored, task Task) error {
 	manifestCtx, cancel := context.WithTimeout(ctx, manifestTimeout)
 	defer cancel()
-	object, err := describeCopy(manifestCtx, m, stored.Name, stored.Manifest.Version)
+	object, _, err := describeCopy(manifestCtx, m, stored.Name, stored.Manifest.Version)
 	if err != nil {
 		return err
 	}

@@ -222,7 +222,7 @@ func (v *Verifier) fallBackOnMirroredLogs(
 
 	var failures []error
 	for _, c := range source.Copies {
-		if err := v.withMirroredLog(ctx, restore.Namespace, source.Checksum, c, useMirrored); err != nil {
+		if err := v.withMirroredLog(ctx, restore.Namespace, source, c, useMirrored); err != nil {
 			failure := fmt.Errorf("the change log in BackupMirror %q cannot be used: %w", c.Mirror, err)
 			failures = append(failures, failure)
 			continue
@@ -274,15 +274,11 @@ func (v *Verifier) withPrimaryLog(
 	return use(log)
 }
 
-// withMirroredLog calls use with the change log beside a copy. checksum identifies the log's base snapshot.
+// withMirroredLog calls use with the change log beside a copy of the source.
 func (v *Verifier) withMirroredLog(
-	ctx context.Context, namespace, checksum string, c location.Copy, use func(storedLog) error,
+	ctx context.Context, namespace string, source location.Source, c location.Copy, use func(storedLog) error,
 ) error {
-	m, err := v.openMirror(ctx, namespace, c)
-	if err != nil {
-		return err
-	}
-	identities, err := m.Identities(ctx)
+	m, object, err := v.openCopy(ctx, namespace, source, c)
 	if err != nil {
 		return err
 	}
@@ -291,7 +287,7 @@ func (v *Verifier) withMirroredLog(
 		return withKeyAdvice(m, err)
 	}
 
-	log, err := openStoredLog(ctx, locateCopy(m, c.Name, identities), keys, namespace, checksum)
+	log, err := openStoredLog(ctx, object, keys, namespace, source.Checksum)
 	if err != nil {
 		return withKeyAdvice(m, err)
 	}

@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"strings"
 
-	"filippo.io/age"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -110,13 +113,9 @@ func (v *Verifier) fetchFirstUsableCopy(
 func (v *Verifier) fetchCopy(
 	ctx context.Context, namespace string, source location.Source, c location.Copy, download func(worker.Object) error,
 ) error {
-	m, err := v.openMirror(ctx, namespace, c)
+	_, object, err := v.openCopy(ctx, namespace, source, c)
 	if err != nil {
 		return err
-	}
-	object, err := describeCopy(ctx, m, c.Name, c.ManifestVersion)
-	if err != nil {
-		return withKeyAdvice(m, err)
 	}
 	if source.Checksum != "" && !strings.EqualFold(source.Checksum, object.Checksum) {
 		return fault.Terminalf(backupsv1alpha1.ReasonArtifactChecksumMismatch,
@@ -128,46 +127,62 @@ func (v *Verifier) fetchCopy(
 	return download(object)
 }
 
-// openMirror opens the mirror of a copy. Tenants can edit what a Backup says about its copies, so openMirror refuses a
-// copy of another namespace.
-func (v *Verifier) openMirror(ctx context.Context, namespace string, c location.Copy) (*mirroring.Mirror, error) {
+// openCopy opens the mirror of a copy, and reads the copy's manifest. Tenants can edit what a Backup says about its
+// copies, so openCopy refuses the copy of another namespace, and that of an earlier namespace of the same name.
+func (v *Verifier) openCopy(
+	ctx context.Context, namespace string, source location.Source, c location.Copy,
+) (*mirroring.Mirror, worker.Object, error) {
 	if c.Name.Namespace != namespace {
-		return nil, fault.Terminalf(backupsv1alpha1.ReasonDestinationMismatch,
+		return nil, worker.Object{}, fault.Terminalf(backupsv1alpha1.ReasonDestinationMismatch,
 			"%s belongs to another namespace", c.Name)
 	}
-	return v.Mirrors.Open(ctx, c.Mirror)
+	m, err := v.Mirrors.Open(ctx, c.Mirror)
+	if err != nil {
+		return nil, worker.Object{}, err
+	}
+	object, namespaceUID, err := describeCopy(ctx, m, c.Name, c.ManifestVersion)
+	if err != nil {
+		return nil, worker.Object{}, withKeyAdvice(m, err)
+	}
+
+	readNamespace := func() (metav1.Object, error) {
+		owner := &corev1.Namespace{}
+		return owner, v.Reader.Get(ctx, client.ObjectKey{Name: namespace}, owner)
+	}
+	if err := backupstrategy.CheckCopyOwner(source.S3Object, namespaceUID, readNamespace); err != nil {
+		return nil, worker.Object{}, err
+	}
+	return m, object, nil
 }
 
 func bucketOf(m *mirroring.Mirror) worker.Bucket {
 	return worker.Bucket{Config: m.Config, CABundle: m.CABundle}
 }
 
-// locateCopy describes a copy without reading its manifest. That is enough to read the change log beside the copy.
-func locateCopy(m *mirroring.Mirror, name mirror.Name, identities []age.Identity) worker.Object {
-	return worker.Object{
+// describeCopy reads the manifest of a copy, and returns all that a worker needs to download the copy or to read its
+// change log. namespaceUID is set for the copy of an encrypted snapshot.
+func describeCopy(
+	ctx context.Context, m *mirroring.Mirror, name mirror.Name, version string,
+) (object worker.Object, namespaceUID string, err error) {
+	identities, err := m.Identities(ctx)
+	if err != nil {
+		return worker.Object{}, "", err
+	}
+	manifest, err := m.Bucket.Open(ctx, name, version, identities)
+	if err != nil {
+		return worker.Object{}, "", err
+	}
+
+	object = worker.Object{
 		Bucket: bucketOf(m),
 		Key:    m.Bucket.Prefix,
 		Copy:   &worker.Copy{Name: name, Identities: worker.IdentityFile(identities)},
 	}
-}
-
-// describeCopy reads the manifest of a copy, and returns all that a worker needs to download the copy.
-func describeCopy(ctx context.Context, m *mirroring.Mirror, name mirror.Name, version string) (worker.Object, error) {
-	identities, err := m.Identities(ctx)
-	if err != nil {
-		return worker.Object{}, err
-	}
-	manifest, err := m.Bucket.Open(ctx, name, version, identities)
-	if err != nil {
-		return worker.Object{}, err
-	}
-
-	object := locateCopy(m, name, identities)
 	object.Copy.Data = manifest.Data
 	object.Copy.Snapshot = manifest.Snapshot
 	object.SizeBytes = manifest.Snapshot.SizeBytes
 	object.Checksum = manifest.Snapshot.Checksum
-	return object, nil
+	return object, manifest.Backup.Object.NamespaceUID, nil
 }
 
 // withKeyAdvice turns the error for a missing private key into an error that says how to supply the key. It returns any

@@ -27,7 +27,7 @@ To also install and restore the etcds, use recover.
 
 It reads the bucket with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and a mirror or a private store with its own Secret.
 It imports the snapshots of all tenants, unless -n or --tenant selects one.
-In a private store, only a selected tenant gets the snapshots of an earlier namespace of its name.
+In a private store, the snapshots of an earlier namespace of the same name need both -n and --lineage.
 The exit code is 3 if a snapshot or the keys of a control plane were refused; the rest is imported.
 
 ` + importFileHelp,

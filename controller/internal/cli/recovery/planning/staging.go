@@ -43,6 +43,9 @@ func (p *Planner) redirectToStaging(t *EtcdPlan) error {
 			return err
 		}
 	}
+	if p.FromPrivateStore && !p.Staging.Private() {
+		t.Warnf("the rehearsal stores its snapshot unencrypted, because BackupClass %s has no private store", p.StagingClass)
+	}
 	stagingBucket := t.Snapshot.Object().Bucket
 	if stagingBucket == sourceBucket {
 		return fmt.Errorf("BackupClass %q has the source's bucket %q, so the restore could write to the source: "+
@@ -58,11 +61,13 @@ func (p *Planner) observeCredentials(ctx context.Context, t *EtcdPlan) error {
 	if t.Resumed() {
 		return nil
 	}
-	if t.Snapshot.Object().Private {
+	if t.Snapshot.NeedsPrivateFolder() {
 		namespace := &corev1.Namespace{}
 		exists, err := p.GetIfExists(ctx, client.ObjectKey{Name: t.Name.Namespace}, namespace)
 		t.InheritsFolder = exists && t.Snapshot.IsForeignTo(namespace)
-		return err
+		if err != nil || t.Snapshot.Object().Private {
+			return err
+		}
 	}
 	name := client.ObjectKey{Namespace: t.Name.Namespace, Name: t.Snapshot.Object().CredentialsSecretName}
 	hasOwnKey := p.HasKeyPerOwner(name.Name)
