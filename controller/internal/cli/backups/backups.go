@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -122,8 +123,12 @@ func (l *listing) readItems(ctx context.Context, c client.Reader) ([]item, error
 	items := []item{}
 	l.instances = assessment.Instances{}
 	backupsByEtcd := map[client.ObjectKey][]backupsv1alpha1.Backup{}
+	typeBySource := map[types.UID]string{}
 	err := command.Each(ctx, c, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
 		application := b.Spec.ApplicationRef
+		if b.IsOfDefaultPlan() {
+			typeBySource[b.UID] = typeOf(b)
+		}
 		if !l.target.Matches(application) {
 			return
 		}
@@ -145,6 +150,13 @@ func (l *listing) readItems(ctx context.Context, c client.Reader) ([]item, error
 	}, client.InNamespace(namespace))
 	if err != nil {
 		return nil, err
+	}
+
+	for i := range items {
+		// An application's Backup for a run of the default Plan names no Plan.
+		if items[i].Type == typeManual {
+			items[i].Type = cmp.Or(typeBySource[items[i].source], typeManual)
+		}
 	}
 
 	inputs, err := readRetentionInputs(ctx, c, namespace, &l.omitted)

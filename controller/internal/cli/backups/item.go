@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -15,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/reference"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -25,6 +27,9 @@ const incomplete = "Incomplete"
 
 // typeCozystack is the type of a Backup of Cozystack's own strategy for Kubernetes applications.
 const typeCozystack = "Cozystack"
+
+// typeManual is the type of a Backup that shows no other origin.
+const typeManual = "Manual"
 
 // item is one Backup. Its JSON form is the output of "backups -o json".
 type item struct {
@@ -58,6 +63,8 @@ type item struct {
 	Retention *retentionpolicy.Verdict `json:"retention,omitempty"`
 
 	uid string
+	// source is the Backup of an etcd to which the Backup of a Kubernetes application refers.
+	source types.UID
 	// unreadable is the reason why the controller cannot read the object now, whatever its verification has shown.
 	unreadable string
 }
@@ -89,6 +96,7 @@ func newKubernetesItem(b *backupsv1alpha1.Backup) item {
 		TakenAt:      b.Spec.TakenAt.UTC(),
 		Verification: b.Labels[backupsv1alpha1.LabelSourceVerification],
 		Retention:    &retentionpolicy.Verdict{Reason: kept},
+		source:       reference.SourceUID(b),
 	}
 	result.addDeletion(b)
 	return result
@@ -174,7 +182,7 @@ func typeOf(b *backupsv1alpha1.Backup) string {
 	case retentionpolicy.IsRun(b), b.Labels[backupsv1alpha1.LabelAutomatic] == "true":
 		return "Scheduled"
 	}
-	return "Manual"
+	return typeManual
 }
 
 func verificationOf(b *backupsv1alpha1.Backup) string {

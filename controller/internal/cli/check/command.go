@@ -64,7 +64,11 @@ func Command(env *command.Env) *cobra.Command {
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := stores.Load(); err != nil {
-				return command.Errorf(command.ExitUsage, "%w", err)
+				if cmd.Flags().Changed("ca-bundle") {
+					return command.Errorf(command.ExitUsage, "%w", err)
+				}
+				// The variable may be meant for another program, and only a private store needs it.
+				env.Notef("Using only the system's CAs: %v\n", err)
 			}
 			return runCheck(cmd.Context(), env, allNamespaces, output, stores)
 		},
