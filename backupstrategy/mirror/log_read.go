@@ -121,8 +121,8 @@ func (a *logArchive) Open(ctx context.Context, name string) (io.ReadCloser, erro
 		return nil, err
 	}
 
-	object := &decryptedObject{key: key, body: body}
-	object.plain, err = decrypt(key, readerFunc(object.readEncrypted), a.identities)
+	object := &decryptedObject{key: key, body: &store.TrackedBody{ReadCloser: body}}
+	object.plain, err = decrypt(key, object.body, a.identities)
 	if err != nil {
 		_ = body.Close()
 		return nil, object.explainFailure(err)
@@ -134,25 +134,14 @@ func (a *logArchive) Open(ctx context.Context, name string) (io.ReadCloser, erro
 type decryptedObject struct {
 	key string
 	// body is the encrypted download, and plain decrypts it.
-	body  io.ReadCloser
+	body  *store.TrackedBody
 	plain io.Reader
-	// downloadErr is set if reading the body has failed.
-	downloadErr error
-}
-
-// readEncrypted reads from the body, and remembers a failure, so that an outage is not reported as damage.
-func (d *decryptedObject) readEncrypted(p []byte) (int, error) {
-	n, err := d.body.Read(p)
-	if isReadFailure(err) {
-		d.downloadErr = err
-	}
-	return n, err
 }
 
 // Read implements io.Reader.
 func (d *decryptedObject) Read(p []byte) (int, error) {
 	n, err := d.plain.Read(p)
-	if err != nil && err != io.EOF { //nolint:errorlint // a wrapped io.EOF is a truncation
+	if store.IsReadFailure(err) {
 		return n, d.explainFailure(err)
 	}
 	return n, err
@@ -163,8 +152,8 @@ func (d *decryptedObject) Close() error { return d.body.Close() }
 
 // explainFailure returns the cause of a failed decryption: a failed download, the wrong key, or else damage.
 func (d *decryptedObject) explainFailure(decryptErr error) error {
-	if d.downloadErr != nil {
-		return d.downloadErr
+	if d.body.Err != nil {
+		return d.body.Err
 	}
 	if errors.Is(decryptErr, ErrWrongKey) {
 		return decryptErr

@@ -37,7 +37,7 @@ func (s Store) decrypt(ctx context.Context, key string, r store.Range) (*decoded
 	if err != nil {
 		return nil, err
 	}
-	object := &decoded{key: key, source: &source{ReadCloser: body}}
+	object := &decoded{key: key, source: &store.TrackedBody{ReadCloser: body}}
 	object.content, err = age.Decrypt(object.source, s.Keys.Identities...)
 	if err == nil {
 		return object, nil
@@ -63,7 +63,7 @@ func (d Decompressed) Get(ctx context.Context, key string, r store.Range) (io.Re
 	if err != nil {
 		return nil, err
 	}
-	object := &decoded{key: key, source: &source{ReadCloser: body}}
+	object := &decoded{key: key, source: &store.TrackedBody{ReadCloser: body}}
 	decoder, err := mirror.NewDecoder(object.source)
 	if err != nil {
 		return nil, errors.Join(err, body.Close())
@@ -73,29 +73,10 @@ func (d Decompressed) Get(ctx context.Context, key string, r store.Range) (io.Re
 	return object.skip(r.Offset)
 }
 
-// source is the input of a decoder. It remembers its own failure, so that an outage is not reported as damage.
-type source struct {
-	io.ReadCloser
-	err error
-}
-
-// Read implements io.Reader.
-func (s *source) Read(p []byte) (int, error) {
-	n, err := s.ReadCloser.Read(p)
-	if isFailure(err) {
-		s.err = err
-	}
-	return n, err
-}
-
-func isFailure(err error) bool {
-	return err != nil && err != io.EOF //nolint:errorlint // a wrapped io.EOF is a truncation
-}
-
 // decoded is the output of a decoder.
 type decoded struct {
 	key     string
-	source  *source
+	source  *store.TrackedBody
 	content io.Reader
 	// release, if set, frees the decoder.
 	release func()
@@ -105,7 +86,7 @@ type decoded struct {
 func (d *decoded) Read(p []byte) (int, error) {
 	n, err := d.content.Read(p)
 	// A decoder may take a failed download for the end of its input.
-	if isFailure(err) || (err != nil && d.source.err != nil) {
+	if store.IsReadFailure(err) || (err != nil && d.source.Err != nil) {
 		return n, d.failure()
 	}
 	return n, err
@@ -126,7 +107,7 @@ func (d *decoded) skip(offset int64) (io.ReadCloser, error) {
 		return d, nil
 	}
 	_ = d.Close()
-	if isFailure(err) {
+	if store.IsReadFailure(err) {
 		return nil, err
 	}
 	return nil, store.Failed("GET "+d.key, store.ErrChanged, fmt.Sprintf("it ends before byte %d", offset))
@@ -135,8 +116,8 @@ func (d *decoded) skip(offset int64) (io.ReadCloser, error) {
 // failure returns why the decoder has failed. It drops the decoder's own error, which could quote the content.
 func (d *decoded) failure() error {
 	switch {
-	case d.source.err != nil:
-		return d.source.err
+	case d.source.Err != nil:
+		return d.source.Err
 	case formatOf(d.key) == encryptedLog:
 		return fault.Terminalf(backupsv1alpha1.ReasonChangeLogDamaged, "%s: %w: %w", d.key, changelog.ErrDamaged, errUndecodable)
 	default:

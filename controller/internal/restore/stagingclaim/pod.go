@@ -6,7 +6,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -14,15 +13,12 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/helperpod"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 )
 
 // The chart's policy etcd-volume-reader admits only the Pod that this file builds. Change them together.
 const (
 	// port is etcd's, on which a tenant's network policies admit the controller.
 	port        = "2379"
-	keyVolume   = "key"
-	keyMount    = "/run/reader"
 	claimsMount = "/staging/"
 	// podLifetime ends a writer whose controller is gone.
 	podLifetime = time.Hour
@@ -35,16 +31,14 @@ func (c *Claims) newPod(target Target, clientKey string) *corev1.Pod {
 	pod := helperpod.New(metadataOf(target, podName(target.Job)), podLifetime)
 	spec := &pod.Spec
 
-	createKey := c.newContainer(podtls.KeyContainer, "--public-key-file="+corev1.TerminationMessagePathDefault)
-	writer := c.newContainer("writer", "--listen=:"+port, "--dir="+claimsMount+"0", "--client-key="+clientKey)
-	spec.Volumes = []corev1.Volume{{Name: keyVolume, EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}}}
+	program.Prepare(spec, c.Image)
+	writer := program.Container("writer", c.Image, "--listen=:"+port, "--dir="+claimsMount+"0", "--client-key="+clientKey)
 	for i, claim := range target.Claims {
 		name := fmt.Sprint("claim-", i)
 		source := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name}
 		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: name, PersistentVolumeClaim: source})
 		writer.VolumeMounts = append(writer.VolumeMounts, corev1.VolumeMount{Name: name, MountPath: fmt.Sprint(claimsMount, i)})
 	}
-	spec.InitContainers = []corev1.Container{createKey}
 	spec.Containers = []corev1.Container{writer}
 
 	// A new volume belongs to root.
@@ -69,19 +63,4 @@ func affinityFor(cluster *etcdv1alpha2.EtcdCluster) *corev1.Affinity {
 		affinity.NodeAffinity = ofMembers.NodeAffinity.DeepCopy()
 	}
 	return affinity
-}
-
-func (c *Claims) newContainer(name string, args ...string) corev1.Container {
-	container := helperpod.Container(name, c.Image, Command, "--key-file="+keyMount+"/key")
-	container.Args = append(container.Args, args...)
-	container.VolumeMounts = []corev1.VolumeMount{{Name: keyVolume, MountPath: keyMount}}
-	container.Resources.Requests = corev1.ResourceList{
-		corev1.ResourceCPU:    resource.MustParse("50m"),
-		corev1.ResourceMemory: resource.MustParse("64Mi"),
-	}
-	container.Resources.Limits = corev1.ResourceList{
-		corev1.ResourceCPU:    resource.MustParse("1"),
-		corev1.ResourceMemory: resource.MustParse("256Mi"),
-	}
-	return container
 }

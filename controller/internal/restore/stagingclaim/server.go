@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,11 +14,13 @@ import (
 	"syscall"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/helperpod"
 )
 
 // Command is the subcommand of the controller's binary that a writer runs.
 const Command = "receive-snapshot"
+
+var program = helperpod.Server{Command: Command, DirFlag: "dir", Purpose: "a restore", CPURequest: "50m"}
 
 // The controller sends the snapshot in a PUT request, with its checksum in a header.
 const (
@@ -30,23 +31,7 @@ const (
 // Run runs Command with its arguments. In the init container, it creates the writer's key. Otherwise it receives
 // snapshots until the context ends.
 func Run(ctx context.Context, args []string) error {
-	fs := flag.NewFlagSet("etcd-controller "+Command, flag.ExitOnError)
-	keyFile := fs.String("key-file", "", "`file` with the writer's private key")
-	publicKeyFile := fs.String("public-key-file", "", "create the key, write its public part to this `file`, and exit")
-	listen := fs.String("listen", "", "`address` to listen on")
-	dir := fs.String("dir", "", "`directory` in which the snapshot is stored")
-	clientKey := fs.String("client-key", "", "the Ed25519 public `key` of the only client, in hex")
-	if err := fs.Parse(args); err != nil {
-		return err
-	}
-
-	if *keyFile != "" && *publicKeyFile != "" {
-		return podtls.CreateKey(*keyFile, *publicKeyFile)
-	}
-	if *keyFile == "" || *listen == "" || *dir == "" || *clientKey == "" {
-		return errors.New(Command + " needs --key-file, --listen, --dir and --client-key. The controller runs it for a restore")
-	}
-	return podtls.Serve(ctx, *listen, *keyFile, *clientKey, newHandler(*dir))
+	return program.Run(ctx, args, newHandler)
 }
 
 func newHandler(dir string) http.Handler {

@@ -8,13 +8,11 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/helperpod"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 )
 
 // The chart's policy etcd-volume-reader admits only the Pod that this file builds. Change them together.
@@ -22,8 +20,6 @@ const (
 	port       = "2379"
 	dataVolume = "data"
 	dataMount  = "/var/lib/etcd"
-	keyVolume  = "key"
-	keyMount   = "/run/reader"
 	// podLifetime ends a reader whose controller is gone.
 	podLifetime = time.Hour
 )
@@ -58,23 +54,17 @@ func (r *Readers) newPod(request *opsv1alpha1.EtcdOpsRequest, member rolloutdiff
 		}},
 	}, podLifetime)
 
-	createKey := newContainer(podtls.KeyContainer, r.Image, "--public-key-file="+corev1.TerminationMessagePathDefault)
-
-	reader := newContainer(Container, r.Image, "--listen=:"+port, "--data-dir="+dataDirOf(member), r.clientKeyFlag())
+	reader := program.Container(Container, r.Image, "--listen=:"+port, "--data-dir="+dataDirOf(member), r.clientKeyFlag())
 	// Only the mount is read-only, and not the volume's source. A storage driver may fail to mount the source read-only
 	// while the member has it mounted for writing.
 	reader.VolumeMounts = append(reader.VolumeMounts,
 		corev1.VolumeMount{Name: dataVolume, MountPath: dataMount, ReadOnly: true})
 
-	inMemory := &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}
 	memberClaim := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: member.Claim.Name}
 	spec := &pod.Spec
-	spec.InitContainers = []corev1.Container{createKey}
+	program.Prepare(spec, r.Image)
 	spec.Containers = []corev1.Container{reader}
-	spec.Volumes = []corev1.Volume{
-		{Name: keyVolume, EmptyDir: inMemory},
-		{Name: dataVolume, PersistentVolumeClaim: memberClaim},
-	}
+	spec.Volumes = append(spec.Volumes, corev1.Volume{Name: dataVolume, PersistentVolumeClaim: memberClaim})
 	spec.SecurityContext = securityContext(member.Pod)
 	spec.ImagePullSecrets = slices.Clone(member.Spec.ImagePullSecrets)
 	spec.Tolerations = []corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists}}
@@ -101,7 +91,7 @@ func dataDirOf(member rolloutdiff.Member) string {
 // Probe returns a Pod with a reader's image and restrictions. Creating that Pod in a dry run shows whether admission
 // rewrites the image.
 func Probe(namespace, image string) *corev1.Pod {
-	container := newContainer(Container, image)
+	container := program.Container(Container, image)
 	container.VolumeMounts = nil
 	return &corev1.Pod{
 		Namespace: namespace, GenerateName: "cozy-etcd-dry-run-",
@@ -110,22 +100,6 @@ func Probe(namespace, image string) *corev1.Pod {
 }
 
 func (r *Readers) clientKeyFlag() string { return "--client-key=" + r.identity.Public() }
-
-// newContainer returns a container that runs Command with the reader's key file and further arguments.
-func newContainer(name, image string, args ...string) corev1.Container {
-	container := helperpod.Container(name, image, Command, "--key-file="+keyMount+"/key")
-	container.Args = append(container.Args, args...)
-	container.VolumeMounts = []corev1.VolumeMount{{Name: keyVolume, MountPath: keyMount}}
-	container.Resources.Requests = corev1.ResourceList{
-		corev1.ResourceCPU:    resource.MustParse("10m"),
-		corev1.ResourceMemory: resource.MustParse("64Mi"),
-	}
-	container.Resources.Limits = corev1.ResourceList{
-		corev1.ResourceCPU:    resource.MustParse("1"),
-		corev1.ResourceMemory: resource.MustParse("256Mi"),
-	}
-	return container
-}
 
 // securityContext gives a reader the user and groups of the member's Pod, so that it can read the member's files. A
 // reader never runs as root. If memberPod is nil, the reader runs as the operator's default user.

@@ -3,21 +3,22 @@ package volumereader
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"flag"
 	"io"
 	"net/http"
 	"os"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/helperpod"
 )
 
 // Command is the subcommand of the controller's binary that a reader Pod runs.
 const Command = "read-volume"
+
+var program = helperpod.Server{
+	Command: Command, DirFlag: "data-dir", Purpose: "an EtcdOpsRequest of type RecoverFromQuorumLoss", CPURequest: "10m",
+}
 
 // The protocol between the controller and a reader.
 const (
@@ -38,26 +39,7 @@ const reportWait = 2 * time.Second
 // Run runs Command with its arguments. In the init container, it creates the reader's key. Otherwise it serves a data
 // directory until the context ends.
 func Run(ctx context.Context, args []string) error {
-	fs := flag.NewFlagSet("etcd-controller "+Command, flag.ExitOnError)
-	keyFile := fs.String("key-file", "", "`file` with the reader's private key")
-	publicKeyFile := fs.String("public-key-file", "", "create the key, write its public part to this `file`, and exit")
-	listen := fs.String("listen", "", "`address` to listen on")
-	dir := fs.String("data-dir", "", "etcd's data `directory`")
-	clientKey := fs.String("client-key", "", "the Ed25519 public `key` of the only client, in hex")
-	if err := fs.Parse(args); err != nil {
-		return err
-	}
-
-	if *keyFile != "" && *publicKeyFile != "" {
-		return podtls.CreateKey(*keyFile, *publicKeyFile)
-	}
-	required := []string{*keyFile, *listen, *dir, *clientKey}
-	if slices.Contains(required, "") {
-		return errors.New(Command + " needs --key-file, --listen, --data-dir and --client-key. " +
-			"The controller runs it for an EtcdOpsRequest of type RecoverFromQuorumLoss")
-	}
-
-	return podtls.Serve(ctx, *listen, *keyFile, *clientKey, newHandler(ctx, dataDir(*dir)))
+	return program.Run(ctx, args, func(dir string) http.Handler { return newHandler(ctx, dataDir(dir)) })
 }
 
 // newHandler serves a data directory. The first request for the report starts to read the directory in the background,
