@@ -6,6 +6,7 @@
 //
 //   - claims.go creates and checks the claims.
 //   - pod.go builds the writer, which is the Pod that fills a claim.
+//   - scheduling.go gives that Pod the application's SchedulingClass.
 //   - writer.go starts that Pod, and sends it the snapshot.
 //   - server.go is the program in that Pod.
 //   - release.go removes the claims.
@@ -121,6 +122,9 @@ func (c *Claims) create(ctx context.Context, writer client.Writer, target Target
 		return refusal("the controller has no variable READER_IMAGE; install it with the chart etcd-controller")
 	}
 	pod := c.newPod(target, clientKey)
+	if err := c.adoptSchedulingClass(ctx, pod, target); err != nil {
+		return err
+	}
 	if err := helperpod.Create(ctx, c.Reader, writer, pod, c.PullSecrets); err != nil {
 		return classifyCreation(err, "Pod "+pod.Name)
 	}

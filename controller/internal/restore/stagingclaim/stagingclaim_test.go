@@ -22,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
@@ -85,6 +86,29 @@ func TestAClaimHoldsASnapshotThatHasGrownALittle(t *testing.T) {
 	pending.Status.Phase = corev1.ClaimPending
 	for _, name := range []string{"a", "deleted"} {
 		require.ErrorContains(t, fakeClaims(pending).CheckHolds(t.Context(), "tenant", Claim{Name: name}), "missing or not bound")
+	}
+}
+
+func TestTheWriterBelongsToTheApplicationIfThatCanSelectASchedulingClass(t *testing.T) {
+	for name, c := range map[string]struct{ allowed, ofTenant, claim, release string }{
+		"only the tenant has a class":    {ofTenant: "a", claim: "new"},
+		"the application may have one":   {allowed: "b", claim: "new", release: "etcd"},
+		"the claim has its volume":       {allowed: "b", claim: "bound"},
+		"the tenant's class may lack it": {allowed: "b", ofTenant: "a", claim: "bound", release: "etcd"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			claims := fakeClaims(boundClaim("bound", resource.MustParse("1Gi")), &corev1.Namespace{
+				Name:        "tenant",
+				Labels:      map[string]string{labelTenantClass: c.ofTenant},
+				Annotations: map[string]string{annotationAllowedClasses: c.allowed},
+			})
+			cluster := &etcdv1alpha2.EtcdCluster{Namespace: "tenant", Name: "etcd", Labels: map[string]string{fluxv2.LabelName: "etcd"}}
+			target := Target{Job: "job", Cluster: cluster, Claims: []Claim{{Name: c.claim}}}
+
+			pod := claims.newPod(target, "key")
+			require.NoError(t, claims.adoptSchedulingClass(t.Context(), pod, target))
+			require.Equal(t, c.release, pod.Labels[fluxv2.LabelName])
+		})
 	}
 }
 
