@@ -17,6 +17,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/private"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -124,7 +125,7 @@ func (inv *Inventory) listBucket(ctx context.Context) ([]*Item, error) {
 		_, isStaged := artifact.PreparedFor(object.Key)
 		isFolder := strings.HasSuffix(object.Key, "/") // some stores list folders
 		_, isSnapshot := snapshotName(object.Key)
-		isSigningKey := strings.HasPrefix(object.Key, "~changelog/keys/")
+		isSigningKey := strings.HasPrefix(object.Key, private.SigningKeysFolder)
 		switch {
 		case isStaged:
 			inv.skip(object.Key, "staged snapshot of a restore")

@@ -17,7 +17,6 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/private"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -58,7 +57,7 @@ func (p *PrivateStore) UntrustedKeys(ctx context.Context, c client.Reader, contr
 	if err != nil {
 		return nil, err
 	}
-	stored, err := mirror.Bucket{Store: p.Store.Store}.Keys(ctx)
+	stored, err := p.SigningKeys(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read the public signing keys in the store: %w", err)
 	}

@@ -9,8 +9,6 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
@@ -95,8 +93,7 @@ func (o *Objects) LogDirectory(
 	return changelog.Beside(bucket, source.Key), nil
 }
 
-// StoreSigningKeys stores the public signing keys at the root of a private store's bucket, as a mirror has them. No
-// tenant can write there, so a recovery can trust them.
+// StoreSigningKeys stores the public signing keys in a private store, for a recovery.
 func (o *Objects) StoreSigningKeys(ctx context.Context, source location.Source, keys changelog.Keys, now time.Time) error {
 	if !source.Private {
 		return nil
@@ -106,7 +103,7 @@ func (o *Objects) StoreSigningKeys(ctx context.Context, source location.Source, 
 	if err != nil {
 		return err
 	}
-	return mirror.Bucket{Store: bucket.Store}.WriteKeys(ctx, keys, store.Lock{}, now)
+	return bucket.WriteSigningKeys(ctx, keys, now)
 }
 
 // LogArchive opens the change logs beside a snapshot in the primary store, for reading.
