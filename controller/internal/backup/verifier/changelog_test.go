@@ -50,7 +50,7 @@ func verifierWithMirror(t *testing.T, key *age.X25519Identity) (*Verifier, locat
 		CredentialsSecretRef: mirrorv1alpha1.SecretRef{Name: "offsite-identity"},
 	}
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).
-		WithObjects(m, secret("system", "offsite-identity"), secret("tenant", "keys")).Build()
+		WithObjects(m, secret("system", "offsite-identity"), secret("tenant", "keys"), &corev1.Namespace{Name: "tenant", UID: "u"}).Build()
 	require.NoError(t, changelogstate.Trust(t.Context(), c, deps.Uncached{Reader: c}, "system", changelogtest.Signer().PublicPEM()))
 	source := location.Source{
 		Endpoint: server.Endpoint, Bucket: server.Bucket, Key: "p/x.db", ForcePathStyle: true, CredentialsSecretName: "keys",
@@ -85,6 +85,7 @@ func writeLog(t *testing.T, v *Verifier, source location.Source, key *age.X25519
 	require.NoError(t, err)
 	name := source.Copies[0].Name
 	protection := mirror.Protection{Recipients: []age.Recipient{key.Recipient()}}
+	writeCopy(t, m, source, key, "")
 	require.NoError(t, m.Bucket.WriteBase(ctx, name, record, protection))
 	for revision := int64(11); revision <= 13; revision++ {
 		at := began.Add(time.Duration(revision) * time.Minute)
@@ -98,6 +99,31 @@ func writeLog(t *testing.T, v *Verifier, source location.Source, key *age.X25519
 		require.NoError(t, err)
 	}
 	return l, segments
+}
+
+// writeCopy writes a copy whose manifest is valid, and whose snapshot is not.
+func writeCopy(t *testing.T, m *mirroring.Mirror, source location.Source, key *age.X25519Identity, namespaceUID string) {
+	t.Helper()
+	request := mirror.Request{
+		Name: source.Copies[0].Name, Snapshot: strings.NewReader("x"), SizeBytes: 1, Checksum: source.Checksum,
+		Recipients: []age.Recipient{key.Recipient()}, Replace: true,
+	}
+	request.Backup.Object.NamespaceUID = namespaceUID
+	_, err := m.Bucket.Write(t.Context(), request)
+	require.NoError(t, err)
+}
+
+func TestTheCopyOfAnEarlierNamespaceIsRefused(t *testing.T) {
+	key, err := sealingtest.ClassicKey()
+	require.NoError(t, err)
+	v, source := verifierWithMirror(t, key)
+	m, err := v.Mirrors.Open(t.Context(), "offsite")
+	require.NoError(t, err)
+	writeCopy(t, m, source, key, "earlier")
+
+	const refusal = "belongs to an earlier namespace"
+	require.ErrorContains(t, v.fetchCopy(t.Context(), "tenant", source, source.Copies[0], nil), refusal)
+	require.ErrorContains(t, v.withMirroredLog(t.Context(), "tenant", source, source.Copies[0], nil), refusal)
 }
 
 func TestAMirrorStandsInForALostChangeLog(t *testing.T) {
