@@ -13,10 +13,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
@@ -32,10 +34,11 @@ func BenchmarkPrivateNight(b *testing.B) {
 	level := cmp.Or(os.Getenv("BENCH_NIGHT_LEVEL"), backupsv1alpha1.VerificationVerified)
 	began := time.Now()
 	g := newPrivateFleet(b, n, level)
+	last := n - 1
+	g.recordClusterID(b, last)
 	c := g.start(b)
 	require.Eventually(b, func() bool { return sum(b, c.Metrics, servingChecks) >= n }, 10*time.Minute, time.Second)
 
-	last := n - 1
 	source, err := g.job(b.Context(), last, "source")
 	require.NoError(b, err)
 	g.await(b, []*backupsv1alpha1.BackupJob{source}, time.Minute)
@@ -92,6 +95,16 @@ func newPrivateFleet(b *testing.B, applications int, level string) *largePlatfor
 	}
 	require.NoError(b, harness.Write(ctx, g.etcd, restoredPrefix, "saved", restoredKeys))
 	return g
+}
+
+// recordClusterID gives an application's EtcdCluster the ID of the real etcd, because a restore writes to no other cluster.
+func (g *largePlatform) recordClusterID(b *testing.B, application int) {
+	b.Helper()
+	answer, err := g.etcd.Get(b.Context(), restoredPrefix)
+	require.NoError(b, err)
+	patch := fmt.Appendf(nil, `{"status":{"clusterID":"%x"}}`, answer.Header.ClusterId)
+	cluster := &etcdv1alpha2.EtcdCluster{Namespace: tenantOf(application), Name: nameOf(application)}
+	require.NoError(b, g.Client.Status().Patch(b.Context(), cluster, client.RawPatch(types.MergePatchType, patch)))
 }
 
 const (
