@@ -43,7 +43,9 @@ func (d *drill) createTenants() {
 	if d.Round > 0 {
 		return
 	}
-	d.startMirroring()
+	if !d.private {
+		d.startMirroring()
+	}
 	if d.cozystack {
 		d.createApplications()
 	} else {
@@ -55,7 +57,13 @@ func (d *drill) createTenants() {
 		d.ControlPlanes[plane.namespace] = d.fill(plane)
 	}
 	for _, owner := range d.loggedEtcds() {
-		d.createLoggedPlan(owner)
+		if d.private {
+			// This stands for the default Plan's first night. Its first Backup may be older than the pool.
+			owner.awaitBaseOtherThan("")
+			owner.mustSucceed(owner.backUp())
+		} else {
+			d.createLoggedPlan(owner)
+		}
 	}
 	if d.cozystack {
 		return

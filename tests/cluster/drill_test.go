@@ -23,11 +23,14 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 )
 
-// TestDrill runs one half of a disaster drill. Between the halves, the cluster and its primary store are destroyed.
+// TestDrill runs one half of a disaster drill. Between the halves, the cluster is destroyed. Only a mirror or a private
+// store survives.
 func TestDrill(t *testing.T) {
 	c := connect(t)
 	c.needKamaji(t)
-	needMirrorStore(t)
+	if !c.drillsPrivateStore(t) {
+		needMirrorStore(t)
+	}
 	if !c.serves(t, cozystackGroup, "Tenant") {
 		needSetting(t, "CREDENTIALS")
 	}
@@ -36,7 +39,9 @@ func TestDrill(t *testing.T) {
 	case "write":
 		d := newDrill(t, c)
 		d.createTenants()
-		d.newShell(d.shop).paste(commands(t, recoveryPage, "Before a disaster")...)
+		if !d.private {
+			d.newShell(d.shop).paste(commands(t, recoveryPage, "Before a disaster")...)
+		}
 		d.writeUntilDisaster()
 	case "recover":
 		d := newDrill(t, c)
@@ -56,6 +61,12 @@ func TestDrill(t *testing.T) {
 	}
 }
 
+// drillsPrivateStore reports whether the drill has no mirror. BACKUP_CLASS must then have a private store, and be the
+// class of default Plans.
+func (c *cluster) drillsPrivateStore(t *testing.T) bool {
+	return setting("MIRROR_ENDPOINT", "") == "" && c.serves(t, cozystackGroup, "Tenant")
+}
+
 // drill has three tenants. The first owns an etcd with three members and a change log, and writes to it directly. Its
 // child has a control plane on that etcd. The third has a control plane on a single member, with a default Plan.
 //
@@ -67,6 +78,7 @@ type drill struct {
 	dir       string
 	plugin    pluginUser
 	cozystack bool
+	private   bool
 
 	shop *tenant
 	dev  controlPlane
@@ -87,6 +99,7 @@ type drillState struct {
 
 func newDrill(t *testing.T, c *cluster) *drill {
 	d := &drill{t: t, dir: setting("DRILL_DIR", ""), cozystack: c.serves(t, cozystackGroup, "Tenant")}
+	d.private = c.drillsPrivateStore(t)
 	require.True(t, filepath.IsAbs(d.dir), "DRILL_DIR=%s: give the absolute path of a directory", d.dir)
 	require.NoError(t, os.MkdirAll(d.dir, 0o700))
 
@@ -129,13 +142,15 @@ func (d *drill) save() {
 
 func roundName(round int) string { return fmt.Sprintf("round-%d", round) }
 
-// writeUntilDisaster writes values that only the change log has, and waits until the mirror has them too. Both control
+// writeUntilDisaster writes values that only the change log has, and waits until the surviving store has them. Both control
 // planes get further writes until the command DESTROY has ended. Those writes may be lost.
 func (d *drill) writeUntilDisaster() {
 	d.Round++
 	round := roundName(d.Round)
 	for _, owner := range d.loggedEtcds() {
-		owner.awaitCopy(owner.awaitBaseOtherThan(""))
+		if base := owner.awaitBaseOtherThan(""); !d.private {
+			owner.awaitCopy(base)
+		}
 	}
 	d.shop.put(round, "logged")
 	for _, plane := range d.loggedPlanes() {
@@ -149,7 +164,12 @@ func (d *drill) writeUntilDisaster() {
 	}
 	written := time.Now()
 	for _, owner := range d.loggedEtcds() {
-		owner.awaitLogInMirrorUntil(d.MirrorKey, written)
+		if d.private {
+			at := written.Add(time.Second).UTC().Format(time.RFC3339)
+			d.plugin.awaitExit(0, "", "ls", "-n", owner.namespace, "--at="+at)
+		} else {
+			owner.awaitLogInMirrorUntil(d.MirrorKey, written)
+		}
 	}
 
 	if destroy := setting("DESTROY", ""); destroy != "" {
@@ -168,7 +188,10 @@ func (d *drill) writeUntilDisaster() {
 
 // command returns "recover" with the flags that the guide gives for the platform.
 func (d *drill) command(flags ...string) *exec.Cmd {
-	args := []string{"recover", "--mirror", drillMirror, "--identity", d.keyFile()}
+	args := []string{"recover"}
+	if !d.private {
+		args = append(args, "--mirror", drillMirror, "--identity", d.keyFile())
+	}
 	if !d.cozystack {
 		args = append(append(args, credentialsFlags()...), "--chart", chart)
 	}
@@ -179,7 +202,9 @@ func (d *drill) command(flags ...string) *exec.Cmd {
 
 func (d *drill) recoverAll() {
 	t := d.t
-	d.prepareCluster()
+	if !d.private {
+		d.prepareCluster()
+	}
 	d.checkChildNeedsFull()
 
 	start := time.Now()
@@ -285,12 +310,17 @@ func (d *drill) checkChildNeedsFull() {
 // runFull pastes the guide's "recover". The command replaces the shell, so that it gets the interrupt.
 func (d *drill) runFull(interruptAt string) (string, error) {
 	_, runRecover := recoveryCommands(d.t)
-	if d.cozystack {
+	sh := d.newShell(d.shop)
+	if d.private {
+		sh.replacements = append(sh.replacements, "--class cozy-etcd", "--class "+d.class())
+		var review string
+		review, runRecover, _ = strings.Cut(commands(d.t, recoveryPage, "Recover from a private store")[0], "\n")
+		sh.paste(review)
+	} else if d.cozystack {
 		// A test cluster can have several classes.
 		runRecover = strings.TrimSpace(commands(d.t, recoveryPage, "On Cozystack")[0]) + " --class=" + d.class()
 	}
 	runRecover = strings.TrimSpace(runRecover) + " --timeout=" + patience.String()
-	sh := d.newShell(d.shop)
 	sh.input = "recover\n"
 	return d.stream(sh.command(d.t.Context(), "exec "+runRecover), interruptAt)
 }
