@@ -60,9 +60,11 @@ func countSegments(t *testing.T, log *changelogtest.Log) (count int) {
 	return count
 }
 
-func (s *target) testLog(t *testing.T) {
+func (s *target) testLog(t *testing.T) { testLogIn(t, changelog.In(s, s.root+"log")) }
+
+func testLogIn(t *testing.T, dir changelog.Directory) {
 	ctx := t.Context()
-	log := writeLog(t, changelog.In(s, s.root+"log"), baseChecksum)
+	log := writeLog(t, dir, baseChecksum)
 	requireWholeLog(t, log.Dir, log.Keys, baseChecksum)
 
 	merger := changelog.NewMerger(changelog.FullBytes, parallelRequests)

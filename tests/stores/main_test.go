@@ -116,5 +116,6 @@ func (s *target) runSuite(t *testing.T) {
 	t.Run("backup", s.testBackup)
 	t.Run("log", s.testLog)
 	t.Run("restore", s.testRestore)
+	t.Run("private", s.testPrivate)
 	t.Run("mirror", s.testMirror)
 }
