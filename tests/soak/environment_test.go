@@ -55,6 +55,8 @@ type environment interface {
 	RotateCredentials(ctx context.Context, namespace string) (revoke func() error, err error)
 	// ResetCredentials makes those of Install and RecoverFlags valid for the namespace again.
 	ResetCredentials(namespace string)
+	// MakeStorePrivate switches the strategy to a private store with a new key, and revokes the tenants' key.
+	MakeStorePrivate(ctx context.Context) error
 
 	// StartRetention makes the announced retention rules of a Plan take effect now.
 	StartRetention(ctx context.Context, plan client.ObjectKey) error

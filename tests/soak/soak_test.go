@@ -325,8 +325,9 @@ func TestASeedFixesTheStepsAndSparesTheBystander(t *testing.T) {
 		chosen[l.step] = true
 		require.True(t, l.tenant != tenantNames[2] || stepNamed(l.step).effect == harmless, l)
 	}
+	ofUpgrade := []string{"upgrade", "switch-to-private-store", "restore-released-log", "restore-released-backup"}
 	for _, s := range steps {
-		require.Equal(t, s.name != "upgrade", chosen[s.name], s.name)
+		require.Equal(t, !slices.Contains(ofUpgrade, s.name), chosen[s.name], s.name)
 	}
 }
 

@@ -81,6 +81,9 @@ var steps = []step{
 	{"disturb-recover", 0, restarts, disturbRecover},
 	{"disturb-recover-from-mirror", 0, restarts, disturbRecoverFromMirror},
 	{"upgrade", 0, sharedFault, upgrade},
+	{"switch-to-private-store", 0, sharedFault, switchToPrivateStore},
+	{"restore-released-log", 0, harmless, restoreReleasedLog},
+	{"restore-released-backup", 0, restarts, restoreReleasedBackup},
 	{"settle", 0, harmless, settleAndDryRun},
 }
 

@@ -55,6 +55,8 @@ type tenant struct {
 	freedSpace  time.Time // when its etcd was last defragmented on the autoscaler's advice
 	retaining   bool      // the Plan's retention is in effect
 	orphans     []string  // the stored objects whose Backups were lost with the namespace
+	// loggedByRelease is where its change log ended before the upgrade.
+	loggedByRelease time.Time
 	// firstBases has the lowest revision that a base of each change log was seen with.
 	firstBases map[string]string
 	// deletedChildren counts the control planes of other namespaces that were deleted from its etcd.

@@ -117,6 +117,9 @@ func upgrade(r *run, _ *tenant) {
 	for _, t := range r.tenants {
 		before[t] = awaitRuns(t, maxCount+1)
 	}
+	for _, t := range r.tenants {
+		t.loggedByRelease = r.status(t).ChangeLog.Through
+	}
 	began := time.Now()
 	r.must(r.restartController(func() error { return r.env.Upgrade(r.ctx, 40*time.Second) }))
 	clear(r.baselines) // the new programs have other controllers, and so other goroutines
