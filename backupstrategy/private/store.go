@@ -31,6 +31,9 @@ const (
 	metadataAttempt = "cozy-etcd-attempt"
 )
 
+// maxHeaderBytes bounds the header that age writes for one recipient.
+const maxHeaderBytes = 4 << 10
+
 // ErrWrongIdentity means that no identity decrypts an object. It says nothing about the object's content.
 var ErrWrongIdentity = errors.New("no identity in the private store's Secret decrypts it")
 
@@ -108,7 +111,7 @@ func (s Store) putLogObject(ctx context.Context, key string, content store.Conte
 		return err
 	}
 	// One buffer of the final size, because the writer of change logs limits its memory by the sizes of segments.
-	const maxHeaderBytes, bytesPerTagByte = 4 << 10, 4 << 10
+	const bytesPerTagByte = 4 << 10
 	encrypted := bytes.NewBuffer(make([]byte, 0, content.Size+content.Size/bytesPerTagByte+maxHeaderBytes))
 	size, err := encrypted.ReadFrom(encrypting)
 	if err != nil {
@@ -154,7 +157,7 @@ func snapshotMetadata(plainBytes int64) map[string]string {
 
 // CheckIdentity reads the header of an encrypted object, and fails unless an identity decrypts it.
 func (s Store) CheckIdentity(ctx context.Context, key string) error {
-	decrypted, err := s.decrypt(ctx, key, store.Range{})
+	decrypted, err := s.decrypt(ctx, key, store.Range{End: maxHeaderBytes})
 	if err != nil {
 		return err
 	}

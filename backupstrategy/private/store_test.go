@@ -105,6 +105,12 @@ func TestStore(t *testing.T) {
 		requireContent(t, bucket, snapshot, 0)
 	})
 
+	t.Run("the check of the identity downloads only the header", func(t *testing.T) {
+		isUnbounded := func(r *http.Request) bool { return r.Method == http.MethodGet && r.Header.Get("Range") != "bytes=0-4095" }
+		defer proxy.Inject(envs3.Fault{Match: isUnbounded, Status: http.StatusForbidden})()
+		require.NoError(t, bucket.CheckIdentity(ctx, snapshot))
+	})
+
 	t.Run("a wrong identity is no damage, and deletes nothing", func(t *testing.T) {
 		put(bucket, snapshot)
 		wrong := private.Store{Store: raw, Keys: keysOf(t, second)}
@@ -133,7 +139,7 @@ func TestStore(t *testing.T) {
 			intact := storedBytes(key)
 			flipped := bytes.Clone(intact)
 			flipped[len(flipped)-1] ^= 1
-			for _, changed := range [][]byte{flipped, intact[:len(intact)/2], []byte("something else")} {
+			for _, changed := range [][]byte{flipped, intact[:len(intact)/2], []byte("something else"), {}} {
 				require.NoError(t, server.Put(ctx, key, changed, nil))
 				_, err := read(bucket, key, 0)
 				if key == segment {

@@ -13,7 +13,7 @@ const maxStalls = 3
 // changed object itself, as by the hash of what it has read.
 func GetResuming(ctx context.Context, from Reader, key string, r Range) (io.ReadCloser, error) {
 	openAt := func(offset int64) (io.ReadCloser, error) {
-		return from.Get(ctx, key, Range{Offset: offset, ETag: r.ETag, Version: r.Version})
+		return from.Get(ctx, key, Range{Offset: offset, End: r.End, ETag: r.ETag, Version: r.Version})
 	}
 	body, err := openAt(r.Offset)
 	if err != nil {

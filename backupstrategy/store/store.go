@@ -28,6 +28,8 @@ type Info struct {
 type Range struct {
 	// Offset is the first byte to read. Unless it is 0, it must be below the object's size.
 	Offset int64
+	// End, unless it is 0, lets the stream end before this byte. It only saves traffic, so a Reader may ignore it.
+	End int64
 	// ETag makes the read fail with ErrChanged if the object's ETag differs. An empty or weak ETag matches any object.
 	ETag string
 	// Version is the version ID to read. Empty means the current version.

@@ -16,7 +16,9 @@ import (
 // Get implements store.Reader.
 func (s *Store) Get(ctx context.Context, key string, r store.Range) (io.ReadCloser, error) {
 	input := &awss3.GetObjectInput{VersionId: nilIfEmpty(r.Version)}
-	if r.Offset > 0 {
+	if r.End > 0 {
+		input.Range = aws.String(fmt.Sprintf("bytes=%d-%d", r.Offset, r.End-1))
+	} else if r.Offset > 0 {
 		input.Range = aws.String(fmt.Sprintf("bytes=%d-", r.Offset))
 	}
 
@@ -25,6 +27,9 @@ func (s *Store) Get(ctx context.Context, key string, r store.Range) (io.ReadClos
 	output, err := s.sendGet(requestCtx, key, input)
 	if err != nil {
 		cancelRequest(nil)
+		if objectIsEmpty := r.Offset == 0 && parseResponse(err).status == http.StatusRequestedRangeNotSatisfiable; objectIsEmpty {
+			return http.NoBody, nil
+		}
 		return nil, s.convertReadError(ctx, http.MethodGet, key, r.Version, err)
 	}
 	body := newDownloadBody(ctx, cancelRequest, s, key, r.Offset, output.Body)
