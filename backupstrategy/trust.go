@@ -92,8 +92,12 @@ func (t Trust) match(b *backupsv1alpha1.Backup, claimed S3Object) (S3Object, *tr
 	var refusal error
 	for _, trusted := range candidates {
 		// The claimed UID only selects among the subfolders of a private destination. checkOwner then judges it.
-		trusted.Destination = trusted.OfNamespace(types.UID(claimed.Folder().NamespaceUID()))
+		claimedUID := claimed.Folder().NamespaceUID()
+		trusted.Destination = trusted.OfNamespace(types.UID(claimedUID))
 		if diff := firstDifference(claimed, trusted.Destination, moves); diff.field != "" {
+			if claimedUID != "" {
+				diff.want = strings.Replace(diff.want, claimedUID, "<namespace UID>", 1)
+			}
 			if diff.rank > closest.rank {
 				closest = diff
 			}

@@ -45,7 +45,7 @@ func RefuseReference(b *backupsv1alpha1.Backup, hints hint.Scope) error {
 	if _, isDeleted := backupsv1alpha1.DeletedOf(b); !isDeleted {
 		return Errorf(ExitUsage, "Backup %q is of a Kubernetes application, and %s. "+
 			"Use undelete or restore, with --dry-run to see what would return. "+
-			"Only the etcd's administrator can read its snapshots", b.Name, noSnapshot)
+			"Only the etcd's administrator can read its snapshots, by naming a Backup of the etcd, or a time with --at", b.Name, noSnapshot)
 	}
 	application := b.Spec.ApplicationRef.Name
 	return Errorf(ExitUsage, "Backup %q is of the deleted Kubernetes application %s, and %s. "+
