@@ -8,7 +8,7 @@ help: ## List the targets
 	@awk 'BEGIN {FS = ":.*##"; printf "usage: make TARGET\n"} /^[a-zA-Z0-9_-]+:.*?##/ {printf "  %-16s %s\n", $$1, $$2} /^##@/ {printf "\n%s\n", substr($$0, 5)}' $(MAKEFILE_LIST)
 
 .PHONY: demo
-demo: demo-tools ## On the local environment, restore a control plane to a point in time, a namespace, and a whole etcd
+demo: demo-tools ## On the local environment, restore a control plane to a point in time, a namespace, a deleted cluster, and a whole etcd
 	@[ -x $(BIN)/demo ] || echo "building the controller, the plugin and the demo, about 2 min" >&2
 	@$(SET_VERSION); GO='$(GO)' hack/go-build.sh -ldflags "-s -w $(STAMP)" \
 	  -o $(BIN)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd} ./tests/demo

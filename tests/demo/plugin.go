@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -26,7 +27,7 @@ func (d *demo) kubectl(ctx context.Context, tenant *harness.Tenant, args ...stri
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	args = append(args, "-n", tenant.Namespace)
-	answer := tenant.Namespace + "/" + harness.ReleaseName
+	answer := tenant.Namespace + "/" + cmp.Or(tenant.Application, harness.ReleaseName)
 	line := "kubectl cozy-etcd " + strings.Join(args, " ")
 	fmt.Fprintf(d.report.out, "\n$ %s\n", line)
 

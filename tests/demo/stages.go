@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
@@ -38,6 +40,7 @@ type demo struct {
 	env      *env.Env
 	platform *harness.Platform
 	shared   sharedEtcd
+	cluster  ownCluster
 	tenant   *harness.Tenant // has the etcd that is restored as a whole
 	client   *clientv3.Client
 	backedUp harness.Keys
@@ -60,6 +63,9 @@ func (d *demo) stages() []stage {
 		{"accident: good and bad changes, then a second Backup", d.causeAccident},
 		{"point in time: one control plane, between the Backups", d.restoreMoment},
 		{"undelete: a namespace of a running API server", d.undelete},
+		{"cluster: a Kubernetes application with its own etcd", d.createCluster},
+		{"delete: that cluster, with its etcd and its CA", d.deleteCluster},
+		{"bring back: the deleted cluster, with its last write", d.bringBackCluster},
 		{"install: another etcd of charts/etcd, 3 members", d.install},
 		{"connect: a client built only from the live DataStore", d.connect},
 		{"back up: keys written, kubectl cozy-etcd backup", d.backUp},
@@ -78,7 +84,15 @@ func (d *demo) stop() {
 }
 
 func (d *demo) startEnvironment(ctx context.Context) error {
-	e, err := env.Start(ctx, env.Options{Name: "demo", Progress: func(part string) { d.report.note("%s is up", part) }})
+	root, err := env.Root()
+	if err != nil {
+		return err
+	}
+	e, err := env.Start(ctx, env.Options{
+		Name:     "demo",
+		CRDDirs:  append(kube.CRDDirs(root), filepath.Join(root, "tests", "demo", "crds")),
+		Progress: func(part string) { d.report.note("%s is up", part) },
+	})
 	if err != nil {
 		return err
 	}

@@ -2,15 +2,8 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/util/wait"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
-	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
 func (d *demo) undelete(ctx context.Context) error {
@@ -23,11 +16,8 @@ func (d *demo) undelete(ctx context.Context) error {
 	if err := s.prod.Delete(ctx, namespace); err != nil {
 		return err
 	}
-	err := wait.PollUntilContextTimeout(ctx, harness.Poll, time.Minute, false, func(ctx context.Context) (bool, error) {
-		return apierrors.IsNotFound(s.prod.Get(ctx, client.ObjectKeyFromObject(namespace), namespace)), nil
-	})
-	if err != nil {
-		return fmt.Errorf("namespace shop was not deleted: %w", err)
+	if err := awaitGone(ctx, s.prod, namespace); err != nil {
+		return err
 	}
 	d.report.note("namespace shop of control plane prod is deleted")
 

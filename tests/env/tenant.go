@@ -17,6 +17,13 @@ import (
 func (e *Env) TenantAPIServer(
 	ctx context.Context, tenant, dataStore, namespace string, controllers ...string,
 ) (*kube.Cluster, error) {
+	return e.TenantAPIServerOn(ctx, tenant, dataStore, namespace, "etcd", controllers...)
+}
+
+// TenantAPIServerOn is TenantAPIServer for an EtcdCluster of another name.
+func (e *Env) TenantAPIServerOn(
+	ctx context.Context, tenant, dataStore, namespace, cluster string, controllers ...string,
+) (*kube.Cluster, error) {
 	ca, cert, key, err := kamaji.PEMFromDataStore(ctx, e.Client, dataStore, kamaji.RootUser)
 	if err != nil {
 		return nil, fmt.Errorf("tenant API server %s: %w", tenant, err)
@@ -27,7 +34,7 @@ func (e *Env) TenantAPIServer(
 		return nil, err
 	}
 	etcd := &kube.Etcd{
-		Endpoints: "https://" + e.Front.ClusterAddr(namespace, "etcd"),
+		Endpoints: "https://" + e.Front.ClusterAddr(namespace, cluster),
 		Prefix:    "/" + tenant,
 		CAFile:    filepath.Join(dir, "etcd-ca.crt"),
 		CertFile:  filepath.Join(dir, "etcd.crt"),

@@ -145,17 +145,23 @@ func (t *Tenant) CreateControlPlane(
 func (t *Tenant) CreateControlPlaneOn(
 	ctx context.Context, dataStore, name, schema string,
 ) (*kamajiv1alpha1.TenantControlPlane, error) {
-	tcp := &kamajiv1alpha1.TenantControlPlane{Namespace: t.Namespace, Name: name}
-	tcp.Spec.DataStore = dataStore
+	tcp := NewControlPlane(t.Namespace, name, dataStore)
 	tcp.Spec.DataStoreSchema = schema
-	tcp.Spec.Kubernetes.Version = "v1.34.0"
-	tcp.Spec.NetworkProfile = &kamajiv1alpha1.NetworkProfile{}
-	tcp.Spec.ControlPlane.Service.ServiceType = "ClusterIP"
-	tcp.Spec.ControlPlane.Deployment.Replicas = new(int32(1))
 	if err := t.Client.Create(ctx, tcp); err != nil {
 		return nil, err
 	}
 	return tcp, t.Await(ctx, name, tcp, time.Minute, func() bool { return tcp.Status.Storage.Setup.Schema != "" })
+}
+
+// NewControlPlane returns a TenantControlPlane with one replica and Kamaji's default prefix.
+func NewControlPlane(namespace, name, dataStore string) *kamajiv1alpha1.TenantControlPlane {
+	tcp := &kamajiv1alpha1.TenantControlPlane{Namespace: namespace, Name: name}
+	tcp.Spec.DataStore = dataStore
+	tcp.Spec.Kubernetes.Version = "v1.34.0"
+	tcp.Spec.NetworkProfile = &kamajiv1alpha1.NetworkProfile{}
+	tcp.Spec.ControlPlane.Service.ServiceType = "ClusterIP"
+	tcp.Spec.ControlPlane.Deployment.Replicas = new(int32(1))
+	return tcp
 }
 
 // Cluster reads the tenant's EtcdCluster.

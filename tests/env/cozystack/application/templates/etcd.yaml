@@ -4,8 +4,8 @@ kind: EtcdCluster
 metadata: {name: {{ $etcd }}}
 spec:
   replicas: {{ .Values.etcd.replicas }}
-  # No value changes the version, the size or the resources.
-  version: 3.6.11
+  # In Cozystack's chart, no value changes the version, the size or the resources.
+  version: {{ .Values.fakeEtcdVersion }}
   storage: {size: 4Gi}
   resources:
     limits: {cpu: 1000m, memory: 512Mi}
