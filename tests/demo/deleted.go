@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"helm.sh/helm/v3/pkg/chartutil"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -39,7 +41,7 @@ func (d *demo) createCluster(ctx context.Context) (err error) {
 		return err
 	}
 
-	shared, err := d.shared.Cluster(ctx)
+	chart, err := chartutil.ReadValuesFile(filepath.Join(c.Root, "charts", "etcd", "values.yaml"))
 	if err != nil {
 		return err
 	}
@@ -47,7 +49,7 @@ func (d *demo) createCluster(ctx context.Context) (err error) {
 	application.Object["spec"] = map[string]any{
 		"controlPlane":    map[string]any{"replicas": 1},
 		"etcd":            map[string]any{"replicas": 1},
-		"fakeEtcdVersion": shared.Spec.Version,
+		"fakeEtcdVersion": chart["version"],
 	}
 	if err := c.Client.Create(ctx, application); err != nil {
 		return err
@@ -149,7 +151,7 @@ func (d *demo) bringBackCluster(ctx context.Context) error {
 	if err := both.Wait(); err != nil {
 		return err
 	}
-	// The later stages use another etcd, and need the CPU time.
+	// The later stages use other etcds, and need the CPU time.
 	defer c.plane.server.Stop()
 
 	found := &corev1.ConfigMap{}

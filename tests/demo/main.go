@@ -1,5 +1,5 @@
-// Command demo runs the kubectl plugin in the local environment. It restores one of two control planes to a moment between
-// two Backups, undeletes a namespace, and brings back a deleted cluster. It then backs up another etcd, damages it and
+// Command demo runs the kubectl plugin in the local environment. It brings back a deleted cluster, restores one of two
+// control planes to a moment between two Backups, and undeletes a namespace. It then backs up another etcd, damages it and
 // restores all of it. It exits with 0 only if every check passed.
 package main
 
