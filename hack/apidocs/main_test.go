@@ -27,6 +27,7 @@ spec:
               properties:
                 mode: {type: string, description: "<a>|b, or '<c>'.", enum: [Fast, ""], default: Fast}
                 labels: {type: object, additionalProperties: {type: string}}
+                owner: {type: object, properties: {name: {type: string, description: Name of the referent.}}}
                 parts:
                   type: array
                   items:
@@ -40,7 +41,7 @@ spec:
                 conditions: {type: array, items: {type: object, properties: {reason: {type: string}}}}
                 largest:
                   type: object
-                  description: The largest part.
+                  description: Largest is the largest part.
                   properties:
                     count: {type: integer, minimum: 1, maximum: 10000000, default: 3}
                     size: {x-kubernetes-int-or-string: true}
@@ -61,6 +62,7 @@ Scope: Namespaced. Short names: 'wd'.
 | 'spec' | object |  |
 | 'spec.labels' | map of string |  |
 | 'spec.mode' | string | **Required.** &lt;a&gt;\|b, or '<c>'. One of 'Fast', '""'. Default: 'Fast'. |
+| 'spec.owner' | reference |  |
 | 'spec.parts' | list of object |  |
 | 'spec.parts[].count' | integer | Minimum: 1. Maximum: 10000000. Default: '3'. |
 | 'spec.parts[].size' | integer or string |  |

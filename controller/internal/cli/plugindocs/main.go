@@ -42,70 +42,100 @@ func main() {
 	}
 }
 
-// generate returns the page: a table of the commands, a table of the exit codes, and a section for each command.
+// generate returns the page: a table of the commands, a table of the exit codes, a section for each command, and what
+// several commands share.
 func generate(root *cobra.Command) string {
-	var index, sections strings.Builder
+	var commands []*cobra.Command
 	// The commands without a group come last.
 	noGroup := &cobra.Group{}
 	for _, group := range append(root.Groups(), noGroup) {
 		for _, cmd := range root.Commands() {
 			if cmd.GroupID == group.ID {
-				addCommand(cmd, &index, &sections)
+				commands = append(commands, runnable(cmd)...)
 			}
 		}
 	}
 
+	var index, sections strings.Builder
+	common := findShared(commands)
+	for _, cmd := range commands {
+		addCommand(cmd, common, &index, &sections)
+	}
+
 	index.WriteString("\n## Exit codes\n\n| Exit code | Commands | Meaning |\n|---|---|---|\n")
 	for _, exit := range command.ExitCodes {
-		commands := cmp.Or(strings.Join(exit.Commands, ", "), "All")
-		fmt.Fprintf(&index, "| %d | %s | %s |\n", exit.Code, commands, exit.Meaning)
+		names := cmp.Or(strings.Join(exit.Commands, ", "), "All")
+		fmt.Fprintf(&index, "| %d | %s | %s |\n", exit.Code, names, exit.Meaning)
 	}
-	return header + "| Command | Purpose |\n|---|---|\n" + index.String() + sections.String()
+	return header + "| Command | Purpose |\n|---|---|\n" + index.String() + sections.String() + common.sections()
 }
 
 // markdownEscaper keeps text from being read as an HTML tag, or as the end of a table's cell.
 var markdownEscaper = strings.NewReplacer("<", "&lt;", ">", "&gt;", "|", `\|`)
 
-// addCommand adds a command to the index, and adds its section. For a command that only groups others, it adds the
-// subcommands instead.
-func addCommand(cmd *cobra.Command, index, sections *strings.Builder) {
+// runnable returns a command, or the subcommands of one that only groups others.
+func runnable(cmd *cobra.Command) []*cobra.Command {
 	if !cmd.IsAvailableCommand() {
-		return
+		return nil
 	}
-	if cmd.HasAvailableSubCommands() {
-		for _, child := range cmd.Commands() {
-			addCommand(child, index, sections)
-		}
-		return
+	if !cmd.HasAvailableSubCommands() {
+		return []*cobra.Command{cmd}
 	}
+	var commands []*cobra.Command
+	for _, child := range cmd.Commands() {
+		commands = append(commands, runnable(child)...)
+	}
+	return commands
+}
 
+// addCommand adds a command to the index, and adds its section.
+func addCommand(cmd *cobra.Command, common shared, index, sections *strings.Builder) {
 	name := strings.TrimPrefix(cmd.CommandPath(), command.Name+" ")
 	usage := name + strings.TrimPrefix(cmd.Use, cmd.Name())
 	anchor := strings.ReplaceAll(name, " ", "-")
 	fmt.Fprintf(index, "| [`%s`](#%s) | %s |\n",
 		strings.ReplaceAll(usage, "|", `\|`), anchor, markdownEscaper.Replace(cmd.Short))
 
-	description := cmp.Or(cmd.Long, cmd.Short+".")
+	description := common.shorten(cmp.Or(cmd.Long, cmd.Short+"."))
 	fmt.Fprintf(sections, "\n## %s\n\n%s\n\n", name, markdownEscaper.Replace(description))
 
 	unindentedExample := strings.TrimSpace(strings.ReplaceAll("\n"+cmd.Example, "\n  ", "\n"))
 	sections.WriteString("```sh\n" + unindentedExample + "\n```\n")
 
-	if cmd.HasAvailableLocalFlags() {
-		sections.WriteString("\n| Flag | Description |\n|---|---|\n")
-		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) { sections.WriteString(flagRow(flag)) })
+	var rows, sharedNames []string
+	for _, flag := range flagsOf(cmd) {
+		if row := flagRow(flag); row == common.flagRows[flag.Name] {
+			sharedNames = append(sharedNames, "`--"+flag.Name+"`")
+		} else {
+			rows = append(rows, row)
+		}
 	}
+	if len(rows) > 0 {
+		sections.WriteString(flagTable + strings.Join(rows, ""))
+	}
+	if len(sharedNames) > 0 {
+		fmt.Fprintf(sections, "\n[Shared flags](#shared-flags): %s.\n", strings.Join(sharedNames, ", "))
+	}
+}
+
+const flagTable = "\n| Flag | Description |\n|---|---|\n"
+
+// flagsOf returns the flags of a command that are neither inherited nor hidden.
+func flagsOf(cmd *cobra.Command) []*pflag.Flag {
+	var flags []*pflag.Flag
+	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
+		if !flag.Hidden {
+			flags = append(flags, flag)
+		}
+	})
+	return flags
 }
 
 // emptyDefaults are the default values that the page does not mention.
 var emptyDefaults = []string{"", "false", "0", "0s", "[]"}
 
-// flagRow returns a flag's row in the table of its command, or "" for a hidden flag.
+// flagRow returns a flag's row in a table.
 func flagRow(flag *pflag.Flag) string {
-	if flag.Hidden {
-		return ""
-	}
-
 	placeholder, usage := pflag.UnquoteUsage(flag)
 	syntax := strings.TrimSpace("--" + flag.Name + " " + strings.ToUpper(placeholder))
 	if flag.Shorthand != "" {

@@ -20,4 +20,9 @@ func TestThePageHasCommandsFlagsAndExitCodes(t *testing.T) {
 		require.Contains(t, page, part)
 	}
 	require.NotContains(t, page, "| `--kubeconfig", "inherited flags are not repeated")
+
+	for _, once := range []string{"| `--etcd NAME` |", "A source is the name of a Backup", "\n## Sources\n", "\n## Times\n", "\n## Namespaces\n"} {
+		require.Equal(t, 1, strings.Count(page, once), once)
+	}
+	require.Regexp(t, "(?s)\n## ls\n[^#]*\\[sources\\].*\\[Shared flags\\].*`--etcd`.*\n## completion\n", page)
 }
