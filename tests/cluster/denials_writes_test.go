@@ -74,7 +74,9 @@ var restoreWrites = []restoreWrite{
 	{method: "Live", pair: "UPDATE namespaces"},
 	{method: "Live", pair: "UPDATE etcdclusters"},
 	{method: "Live", pair: "UPDATE tenantcontrolplanes"},
-	{method: "Live", pair: "UPDATE deployments", waitsFor: `Kamaji has not scaled Deployment`, late: true},
+	{method: "Live", pair: "UPDATE deployments/scale"},
+	// Kamaji makes this write if it finds something to change after the pause.
+	{method: "Live", pair: "UPDATE deployments", late: true},
 	{method: "Live", pair: "UPDATE replicasets", waitsFor: `Pods of \S+ are still running|is at zero`, late: true},
 	{method: "Live", pair: "CREATE pods"},
 	{method: "Live", pair: "DELETE pods", waitsFor: `Pods of \S+ are still running`},

@@ -125,7 +125,7 @@ func restoreWhileAPIServersStartSlowly(t *testing.T, c *cluster) {
 	restore := b.restoreLive(b.backup, nil)
 	last := b.awaitEndOrBlock(restore, `Pods of \S+ are still running`)
 	if last.succeeded {
-		t.Skip("Kamaji scaled down before the kubelet began to start a replacement")
+		t.Skip("the Deployment was at zero before the kubelet began to start a replacement")
 	}
 	remove()
 	b.mustSucceed(restore)

@@ -127,6 +127,12 @@ rules:
   verbs:
   - get
 - apiGroups:
+  - apps
+  resources:
+  - deployments/scale
+  verbs:
+  - patch
+- apiGroups:
   - apps.cozystack.io
   resources:
   - etcds

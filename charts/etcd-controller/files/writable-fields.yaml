@@ -11,6 +11,9 @@ tenantcontrolplanes:
   - spec.controlPlane.deployment.replicas
   - metadata.annotations.kamaji.clastix.io/paused
   - metadata.annotations.cozy-etcd.io/*
+# The subresource scale of a control plane's Deployment.
+deployments:
+  - spec.replicas
 kamajicontrolplanes:
   - metadata.annotations.cluster.x-k8s.io/paused
   - metadata.annotations.cozy-etcd.io/*

@@ -23,6 +23,7 @@ spec:
     resourceRules:
       - {apiGroups: [""], apiVersions: ["*"], resources: [configmaps, secrets], operations: [CREATE, UPDATE, DELETE]}
       - {apiGroups: [""], apiVersions: ["*"], resources: [namespaces, persistentvolumes, persistentvolumeclaims, pods], operations: [UPDATE]}
+      - {apiGroups: [apps], apiVersions: ["*"], resources: [deployments/scale], operations: [UPDATE]}
       - {apiGroups: [apps.cozystack.io], apiVersions: ["*"], resources: [kuberneteses], operations: [UPDATE]}
       - {apiGroups: [backups.cozystack.io], apiVersions: ["*"], resources: [backups, plans], operations: [CREATE, UPDATE, DELETE]}
       - {apiGroups: [batch], apiVersions: ["*"], resources: [jobs], operations: [DELETE]}
@@ -115,6 +116,9 @@ spec:
         o.?controller.orValue(false) && (o.apiVersion + ' ' + o.kind + ' ' + o.name) in variables.apiServerOwners)
         && {{ $pod }}.spec.containers.exists(c, c.name == 'kube-apiserver')
     {{- end }}
+    # A Scale has no labels and no owner. It shows the selector, which is immutable.
+    - name: scalesAPIServers
+      expression: oldObject.?status.?selector.orValue('') == 'kamaji.clastix.io/name=' + variables.name
     - name: isChangeLog
       expression: variables.resource == 'configmaps' && variables.name.startsWith('change-log-')
     - name: isRebuilding
@@ -141,6 +145,7 @@ spec:
         : variables.resource == 'persistentvolumes' && variables.isTemporaryVolume ? 'temporaryVolume'
         : variables.resource == 'persistentvolumeclaims' && !variables.isMemberClaim ? 'foreign'
         : variables.resource == 'persistentvolumes' && !variables.mayBeMemberVolume ? 'foreign'
+        : variables.resource == 'deployments' && !variables.scalesAPIServers ? 'foreign'
         : variables.resource == 'pods' && !variables.wasAPIServer ? 'foreign'
         : variables.resource
 

@@ -61,4 +61,5 @@ func TestAllControlPlanesDisturbedAtEachWrite(t *testing.T) {
 	require.Subset(t, end.keys, harness.Keys{"/registry/00000": "bad-00000", "/later/00000": "bad-00000", "/since/00000": "worse-00000"})
 	require.NotContains(t, end.keys, "/later/00006")
 	require.Subset(t, end.writes, []string{"PATCH tenantcontrolplanes/kube", "PATCH tenantcontrolplanes/other-kube"})
+	require.Subset(t, end.writes, []string{"PATCH deployments/kube/scale", "PATCH deployments/other-kube/scale"})
 }

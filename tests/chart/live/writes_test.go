@@ -44,8 +44,8 @@ type write struct {
 	By      string // "administrator" or "writer"; by default the controller
 	Refused string // a part of the policy's message, or empty if the write must succeed
 
-	Create, Apply, Update, Patch, Status values
-	Delete                               bool
+	Create, Apply, Update, Patch, Status, Scale values
+	Delete                                      bool
 }
 
 func (w write) send(ctx context.Context, c client.Client, object *unstructured.Unstructured) error {
@@ -64,6 +64,8 @@ func (w write) send(ctx context.Context, c client.Client, object *unstructured.U
 		return c.Update(ctx, changed(w.Update))
 	case w.Status != nil:
 		return c.Status().Patch(ctx, object, mergePatch{"status": w.Status})
+	case w.Scale != nil:
+		return c.SubResource("scale").Patch(ctx, object, mergePatch{"spec": w.Scale})
 	case w.Delete:
 		return c.Delete(ctx, object)
 	default:

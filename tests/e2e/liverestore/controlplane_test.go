@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
@@ -75,6 +77,7 @@ func startNamedControlPlane(t *testing.T, namespace, name, dataStore string, con
 	require.NoError(t, platform.Client.Create(ctx, owner))
 	replicas := int32(1)
 	tcp := &kamajiv1alpha1.TenantControlPlane{Namespace: namespace, Name: name}
+	tcp.Labels = map[string]string{kamaji.LabelKonnectivity: ""}
 	tcp.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, owner.GroupVersionKind())}
 	tcp.Spec.DataStore = dataStore
 	tcp.Spec.DataStoreSchema = p.schema()
@@ -125,6 +128,12 @@ func (p *controlPlane) pods() []corev1.Pod {
 		return nil
 	}
 	return list.Items
+}
+
+func (p *controlPlane) podTemplate() corev1.PodTemplateSpec {
+	deployment := &appsv1.Deployment{}
+	require.NoError(p.t, platform.Client.Get(p.t.Context(), client.ObjectKey{Namespace: p.namespace, Name: p.localName}, deployment))
+	return deployment.Spec.Template
 }
 
 // reconcileOwner resets the replicas as the owner's controller does, unless the owner is paused.

@@ -218,6 +218,7 @@ func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	require.Empty(t, baseline.errs)
 	stop = b.load()
 	stopOwn := a.load()
+	template := a.podTemplate()
 	_, err = tenant.Restore(ctx, "r1", "b1", map[string]any{"controlPlane": a.name()})
 	require.NoError(t, err)
 	job, err := tenant.AwaitRestore(ctx, "r1", stepTimeout)
@@ -225,7 +226,8 @@ func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	own := stopOwn()
 	require.NoError(t, err)
 	stage.RequireActions(t, controller, job, `restore of Backup "b1"`, "Suspend KamajiControlPlane livea/",
-		"ScaleDown TenantControlPlane "+a.name(), "WriteKeys EtcdCluster live/etcd", "ScaleUp TenantControlPlane "+a.name())
+		"Suspend TenantControlPlane "+a.name(), "ScaleDown Deployment "+a.name(), "WriteKeys EtcdCluster live/etcd",
+		"ScaleUp Deployment "+a.name(), "ScaleUp TenantControlPlane "+a.name())
 	require.NotEmpty(t, own.written, "the restored control plane is under load too")
 	require.NotEmpty(t, own.errs, "the restored control plane had downtime")
 	t.Log(job.Status.Message)
@@ -244,6 +246,7 @@ func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	}, stepTimeout, harness.Poll, "the control plane is scaled up")
 	downtimes, _ := a.observedDowntimes()
 	require.Len(t, downtimes, 1)
+	require.Equal(t, template, a.podTemplate(), "no rollout follows")
 	t.Logf("API server downtime: %s", downtimes[0])
 	require.Eventually(t, func() bool {
 		all, err := lister.List(labels.Everything())

@@ -2,6 +2,8 @@ package kamaji_test
 
 import (
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -45,4 +47,32 @@ func TestAPausedControlPlaneIsNotScaledAndEndedPodsRemain(t *testing.T) {
 		}
 		return nil
 	}, waitTimeout, pollInterval)
+}
+
+func TestWithKonnectivityAChangeOfTheReplicasReplacesAllPods(t *testing.T) {
+	s := start(t, kamaji.Unwatching)
+	s.secrets(t)
+	s.dataStore(t)
+	tcp := s.tenant(t, "kube-a")
+	// scale returns the Pods once they all have the new template.
+	scale := func(replicas int) (pods []corev1.Pod) {
+		patch := fmt.Appendf(nil, `{"metadata":{"labels":{%q:""}},"spec":{"controlPlane":{"deployment":{"replicas":%d}}}}`,
+			kamaji.LabelKonnectivity, replicas)
+		require.NoError(t, cl.Patch(t.Context(), tcp, client.RawPatch(types.MergePatchType, patch)))
+		poll.Until(t, func() error {
+			pods = s.pods(t, "kube-a")
+			outdated := slices.ContainsFunc(pods, func(p corev1.Pod) bool {
+				return p.Annotations["tests.cozy-etcd.io/server-count"] != strconv.Itoa(replicas)
+			})
+			if outdated || len(pods) != replicas {
+				return fmt.Errorf("%d Pods, of which some are outdated: %t", len(pods), outdated)
+			}
+			return nil
+		}, waitTimeout, pollInterval)
+		return pods
+	}
+	first := scale(1)[0]
+	for _, pod := range scale(2) {
+		require.NotEqual(t, first.UID, pod.UID)
+	}
 }

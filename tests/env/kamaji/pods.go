@@ -3,6 +3,7 @@ package kamaji
 import (
 	"context"
 	"fmt"
+	"strconv"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -21,6 +22,10 @@ const (
 	// AnnotationCertificate on a Pod is the checksum of the certificate that its API server loaded, as in
 	// status.storage.certificate.
 	AnnotationCertificate = "component.kamaji.clastix.io/datastore-certificate"
+	// LabelKonnectivity on a control plane stands for spec.addons.konnectivity, which the Go type lacks.
+	LabelKonnectivity = "tests.cozy-etcd.io/konnectivity"
+	// annotationServerCount on a Pod stands for Konnectivity's argument --server-count.
+	annotationServerCount = "tests.cozy-etcd.io/server-count"
 )
 
 // apiServer maintains the tenant's Deployment and, because no deployment controller runs, its Pods. The Deployment
@@ -34,11 +39,20 @@ func (c *Controller) apiServer(ctx context.Context, tcp *kamajiv1alpha1.TenantCo
 	_, err := controllerutil.CreateOrUpdate(ctx, c.client, d, func() error {
 		labels := map[string]string{LabelTenant: tcp.Name}
 		d.Labels = labels
+		scalesUp := d.Spec.Replicas != nil && *d.Spec.Replicas < replicas
 		d.Spec.Replicas = &replicas
 		d.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
 		d.Spec.Template.Labels = labels
 		// The map is replaced, so the annotation of a rollout restart is reverted.
-		d.Spec.Template.Annotations = map[string]string{AnnotationCertificate: certificate}
+		annotations := map[string]string{AnnotationCertificate: certificate}
+		if metav1.HasLabel(tcp.ObjectMeta, LabelKonnectivity) {
+			// Kamaji changes the count in a second update, so a scale-up first starts Pods from the old template.
+			annotations[annotationServerCount] = strconv.Itoa(int(replicas))
+			if scalesUp {
+				annotations[annotationServerCount] = d.Spec.Template.Annotations[annotationServerCount]
+			}
+		}
+		d.Spec.Template.Annotations = annotations
 		image := "registry.k8s.io/kube-apiserver:" + tcp.Spec.Kubernetes.Version
 		if spec := &d.Spec.Template.Spec; len(spec.Containers) != 1 || spec.Containers[0].Image != image {
 			spec.Containers = []corev1.Container{{Name: "kube-apiserver", Image: image}}
@@ -104,13 +118,11 @@ func (c *Controller) pods(ctx context.Context, d *appsv1.Deployment, want int) e
 	return c.client.Status().Patch(ctx, d, client.MergeFrom(before))
 }
 
-// staleOf returns a Pod with an outdated certificate. Older versions do not restart such Pods.
+// staleOf returns a Pod with an outdated server count or certificate. Older versions restart none for a certificate.
 func (c *Controller) staleOf(d *appsv1.Deployment, live []*corev1.Pod) *corev1.Pod {
-	if c.opts.Mode == Older {
-		return nil
-	}
 	for _, p := range live {
-		if p.Annotations[AnnotationCertificate] != d.Spec.Template.Annotations[AnnotationCertificate] {
+		differs := func(key string) bool { return p.Annotations[key] != d.Spec.Template.Annotations[key] }
+		if differs(annotationServerCount) || (c.opts.Mode != Older && differs(AnnotationCertificate)) {
 			return p
 		}
 	}

@@ -128,7 +128,7 @@ func (i *installation) check(t *testing.T) []result {
 	}
 	c := fleettest.Builder(i.Tenant).WithRESTMapper(mapper).WithInterceptorFuncs(interceptor.Funcs{Create: authorize}).Build()
 	checks := newChecker(t.Context(), c, fleettest.Source(c), "")
-	checks.impersonate = func(string) (client.Writer, error) { return c, nil }
+	checks.impersonate = func(string) (client.Client, error) { return c, nil }
 	return checks.run(t.Context())
 }
 

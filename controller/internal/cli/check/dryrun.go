@@ -15,10 +15,10 @@ import (
 )
 
 // impersonator returns a client that acts as another user.
-type impersonator func(user string) (client.Writer, error)
+type impersonator func(user string) (client.Client, error)
 
 func newImpersonator(env *command.Env, own client.Client) impersonator {
-	return func(user string) (client.Writer, error) {
+	return func(user string) (client.Client, error) {
 		config, err := env.RESTConfig()
 		if err != nil {
 			return nil, err
@@ -40,7 +40,7 @@ func newImpersonator(env *command.Env, own client.Client) impersonator {
 type dryRunClient struct {
 	client.Client
 	// controller makes the dry runs, because admission may treat the user's Pods differently.
-	controller client.Writer
+	controller client.Client
 
 	// The Nodes and volumes are listed only once for all etcds.
 	nodes   sharedList[corev1.NodeList]
@@ -70,6 +70,20 @@ func (c *dryRunClient) Patch(ctx context.Context, o client.Object, p client.Patc
 
 func (c *dryRunClient) Delete(ctx context.Context, o client.Object, opts ...client.DeleteOption) error {
 	return skipIfUserDenied(c.controller.Delete(ctx, o, append(opts, client.DryRunAll)...))
+}
+
+func (c *dryRunClient) SubResource(name string) client.SubResourceClient {
+	return dryRunSubResource{SubResourceClient: c.Client.SubResource(name), controller: c.controller.SubResource(name)}
+}
+
+// dryRunSubResource sends the patches of a subresource as the controller.
+type dryRunSubResource struct {
+	client.SubResourceClient
+	controller client.SubResourceWriter
+}
+
+func (s dryRunSubResource) Patch(ctx context.Context, o client.Object, p client.Patch, opts ...client.SubResourcePatchOption) error {
+	return skipIfUserDenied(s.controller.Patch(ctx, o, p, append(opts, client.DryRunAll)...))
 }
 
 func (c *dryRunClient) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {

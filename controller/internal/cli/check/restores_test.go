@@ -104,7 +104,7 @@ func (s *restoreSite) check(t *testing.T) result {
 	})
 
 	c := newChecker(t.Context(), asUser, fleettest.Source(asUser), "")
-	c.impersonate = func(user string) (client.Writer, error) {
+	c.impersonate = func(user string) (client.Client, error) {
 		require.Equal(t, "system:serviceaccount:system:controller", user)
 		return asController, nil
 	}

@@ -45,7 +45,7 @@ type checker struct {
 	cache  deps.Cached
 	reader deps.Uncached
 	// dryRuns is used for nothing but dry runs.
-	dryRuns client.Writer
+	dryRuns client.Client
 	// preparing has one slot for each check that is reading what it needs to connect.
 	preparing *semaphore.Weighted
 	probe     func(context.Context, etcd.Target) etcd.ProbeResult

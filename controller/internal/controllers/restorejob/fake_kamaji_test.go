@@ -245,7 +245,7 @@ func (k *fakeKamaji) createKube(name string, replicas int32) (string, int32) {
 		p.Status.Storage.DataStoreName = k.ns
 		p.Status.Storage.Setup.Schema = name + "_kube"
 	})
-	// No Kamaji runs here that would scale the Deployment down.
+	// The Deployment has as many replicas as Pods.
 	d := &appsv1.Deployment{Namespace: ns, Name: "kube"}
 	mergePatch := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"replicas":0}}`))
 	require.NoError(k.t, k.admin.Patch(k.t.Context(), d, mergePatch))

@@ -213,7 +213,7 @@ func (f *fixture) interceptedClient() client.WithWatch {
 		switch {
 		case w.Subresource != "" && w.Verb == "create":
 			return f.write(w.Subresource, w.Object, send)
-		case w.Subresource != "":
+		case w.Subresource != "" && !w.DryRun:
 			return f.write(w.Verb+" "+w.Subresource, w.Object, send)
 		case !w.DryRun:
 			return f.write(w.Verb, w.Object, send)

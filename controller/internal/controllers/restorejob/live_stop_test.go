@@ -12,19 +12,14 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/policy"
-	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
 // newServingIncident has two API servers. Their Pods are on a node, so they outlast their deletion.
@@ -42,6 +37,12 @@ func (in *incident) scaleDeployment(replicas int) *appsv1.Deployment {
 	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, replicas))
 	require.NoError(in.t, in.admin.Patch(in.t.Context(), deployment, patch))
 	return deployment
+}
+
+func (in *incident) deployed() int32 {
+	deployment := &appsv1.Deployment{}
+	require.NoError(in.t, in.admin.Get(in.t.Context(), client.ObjectKey{Namespace: in.controlPlaneNS, Name: "kube"}, deployment))
+	return *deployment.Spec.Replicas
 }
 
 func (in *incident) apiServers() []corev1.Pod { return in.pods(in.controlPlaneNS + "/kube") }
@@ -82,41 +83,24 @@ func (in *incident) requireWaitFor(text string) {
 func TestAPIServersAndTheirReplacementsGetAShortGracePeriod(t *testing.T) {
 	t.Parallel()
 	in := newServingIncident(t)
-	in.failWrite = func(write string, o client.Object) error {
-		if write != "delete Pod" {
-			return nil
-		}
-		// Kamaji reacts to each deletion with a write to the control plane.
-		return in.patchControlPlane("kamaji", fmt.Sprintf(`{"metadata":{"labels":{"deleted":%q}}}`, o.GetName()))
-	}
 	in.start(noSafety)
-	in.run("r", func(*backupsv1alpha1.RestoreJob) bool {
-		return count(in.writes, "delete Pod") > 0 || in.replicas() == 0
-	})
+	in.requireWaitFor("still running or terminating")
 	require.Zero(t, in.replicas())
+	require.Zero(t, in.deployed())
 	require.Equal(t, []int64{2, 2}, in.gracePeriods())
 
+	// The ReplicaSet has seen the deletions before the scale-down.
 	in.removeAPIServers()
 	replacement := in.createPendingAPIServer()
-	in.requireWaitFor("Kamaji has not scaled")
-	require.Equal(t, []int64{0}, in.gracePeriods(), "the ReplicaSet would only create another")
-
-	in.scaleDeployment(0)
 	require.NoError(t, in.admin.Delete(t.Context(), replacement))
-	_, _ = in.reconcileOnce("r") // The pause conflicts with Kamaji's write.
-	require.Less(t, in.gracePeriods()[0], int64(3))
-	in.requireWaitFor("still running or terminating")
-
-	// The ReplicaSet may also delete the replacement only after the pause.
-	in.removeAPIServers()
-	require.NoError(t, in.admin.Delete(t.Context(), in.createPendingAPIServer()))
 	_, err := in.reconcileOnce("r")
 	require.NoError(t, err)
 	require.Less(t, in.gracePeriods()[0], int64(3))
 
 	in.removeAPIServers()
 	in.succeed()
-	require.Equal(t, 4, count(in.writes, "delete Pod"), "Pods that only have the labels are left alone")
+	require.EqualValues(t, 2, in.deployed(), "no Kamaji runs here")
+	require.Equal(t, 3, count(in.writes, "delete Pod"), "Pods that only have the labels are left alone")
 }
 
 func TestARefusedDeletionOfAnAPIServerDoesNotBlockTheRestore(t *testing.T) {
@@ -132,10 +116,8 @@ func TestARefusedDeletionOfAnAPIServerDoesNotBlockTheRestore(t *testing.T) {
 	}
 
 	in.start(noSafety)
-	in.requireWaitFor("Kamaji has not scaled")
-	require.EqualValues(t, 2, refusals.Load())
-	in.scaleDeployment(0)
 	in.requireWaitFor("still running or terminating")
+	require.EqualValues(t, 2, refusals.Load())
 	in.removeAPIServers()
 	in.succeed()
 }
@@ -153,7 +135,7 @@ func TestNoKeyIsWrittenWhileAReplicaSetMayReplaceAnAPIServer(t *testing.T) {
 			t.Parallel()
 			in := newServingIncident(t)
 			in.start(noSafety)
-			in.requireWaitFor("Kamaji has not scaled")
+			in.requireWaitFor("still running or terminating")
 			in.removeAPIServers()
 
 			deployment := in.scaleDeployment(0)
@@ -170,25 +152,18 @@ func TestNoKeyIsWrittenWhileAReplicaSetMayReplaceAnAPIServer(t *testing.T) {
 	}
 }
 
-func TestAScaleDownSparesAPIServersThatItMustNotRestart(t *testing.T) {
+func TestAScaleDownDeletesOnlyThePodsThatWouldDelayIt(t *testing.T) {
 	t.Parallel()
 	in := newServingIncident(t)
 	ctx := t.Context()
-	checks := &preflight.Checks{Reader: deps.Uncached{Reader: in.admin}, Writer: in.admin}
-	scaler := kamaji.Scaler{Client: in.admin, Reader: deps.Uncached{Reader: in.admin}, Job: "job", CanReplace: checks.CanReplaceAPIServer}
+	scaler := kamaji.Scaler{Client: in.admin, Reader: deps.Uncached{Reader: in.admin}, Job: "job"}
 	read := func() *kamaji.ControlPlane {
 		controlPlane, err := scaler.Get(ctx, in.controlPlaneNS+"/kube")
 		require.NoError(t, err)
 		return controlPlane
 	}
-	untouched := []int64{0, 0}
 
 	stale := read()
-	require.NoError(t, in.patchControlPlane("user", `{"metadata":{"labels":{"changed":"true"}}}`))
-	require.Error(t, scaler.ScaleToZero(ctx, stale))
-	require.Equal(t, untouched, in.gracePeriods(), "the patch is refused")
-
-	stale = read()
 	earlier := in.apiServers()
 	in.removeAPIServers()
 	for _, pod := range earlier {
@@ -196,31 +171,30 @@ func TestAScaleDownSparesAPIServersThatItMustNotRestart(t *testing.T) {
 		require.NoError(t, in.admin.Create(ctx, &pod))
 	}
 	require.NoError(t, scaler.ScaleToZero(ctx, stale))
-	require.Equal(t, untouched, in.gracePeriods(), "other Pods have the same names")
+	require.Equal(t, []int64{0, 0}, in.gracePeriods(), "other Pods have the same names")
 
-	require.NoError(t, in.patchControlPlane("argocd", `{"spec":{"controlPlane":{"deployment":{"replicas":2}}}}`))
-	require.NoError(t, scaler.ScaleToZero(ctx, read()))
-	require.Equal(t, untouched, in.gracePeriods(), "a tool sets the replicas back")
-
-	require.NoError(t, scaler.ScaleUp(ctx, read()))
-	container := &in.sets[in.controlPlaneNS+"/kube"].Spec.Template.Spec.Containers[0]
-	container.Args = []string{"--shutdown-watch-termination-grace-period=2s"}
+	in.sets[in.controlPlaneNS+"/kube"].Spec.Template.Spec.Containers[0].Args = []string{"--shutdown-watch-termination-grace-period=2s"}
 	in.removeAPIServers()
 	in.startAPIServer()
 	require.NoError(t, scaler.ScaleToZero(ctx, read()))
 	require.Equal(t, []int64{0}, in.gracePeriods(), "the API server ends its watches itself")
+}
 
-	require.NoError(t, scaler.ScaleUp(ctx, read()))
-	container.Args = nil
-	in.startAPIServer()
-	store := &kamajiv1alpha1.DataStore{}
-	require.NoError(t, in.admin.Get(ctx, client.ObjectKey{Name: in.ns}, store))
-	meta.SetStatusCondition(&store.Status.Conditions, metav1.Condition{
-		Type: kamajiv1alpha1.ConditionDataStoreValidation, Status: metav1.ConditionFalse, Reason: "SecretMissing",
-	})
-	require.NoError(t, in.admin.Status().Update(ctx, store))
-	require.NoError(t, scaler.ScaleToZero(ctx, read()))
-	require.Equal(t, untouched, in.gracePeriods(), "Kamaji ignores the control planes of an invalid DataStore")
+func TestAControlPlaneKeepsServingIfItsDeploymentCannotBeScaled(t *testing.T) {
+	t.Parallel()
+	in := newServingIncident(t)
+	in.failWrite = func(write string, o client.Object) error {
+		if !strings.HasPrefix(write, "patch scale") {
+			return nil
+		}
+		return apierrors.NewInvalid(appsv1.SchemeGroupVersion.WithKind("Deployment").GroupKind(), o.GetName(), nil)
+	}
+	in.start(noSafety)
+	job := in.finish("r")
+	require.Equal(t, "False/"+backupsv1alpha1.ReasonSleepRefused, condition(job, "Ready"), job.Status.Message)
+	require.Equal(t, []int64{0, 0}, in.gracePeriods())
+	require.EqualValues(t, 2, in.replicas())
+	require.Empty(t, in.controlPlane(in.controlPlaneNS).Annotations)
 }
 
 func TestAControlPlaneKeepsServingIfItWouldGetNoNewAPIServer(t *testing.T) {
@@ -262,39 +236,6 @@ func (in *incident) enforceRestrictedPods() {
 	})
 }
 
-func TestNoAPIServerIsDeletedEarlyWithoutADryRunOfItsReplacement(t *testing.T) {
-	t.Parallel()
-	in := newServingIncident(t)
-	in.patchCluster(`{"metadata":{"annotations":{"cozy-etcd.io/skip-pod-dry-run":"true"}}}`)
-
-	in.start(noSafety)
-	in.requireWaitFor("Kamaji has not scaled")
-	require.Equal(t, []int64{0, 0}, in.gracePeriods())
-}
-
-func TestAControlPlaneServesUntilKamajiHasStoppedThePreviousOne(t *testing.T) {
-	t.Parallel()
-	in := newServingIncident(t)
-	_, err := in.keys.Put(t.Context(), "/b_kube/pods/ns/1", "good")
-	require.NoError(t, err)
-	in.keys.snapshot = snapshots.Of(t, in.keys.Server)
-	second, _ := in.createKube("b", 1)
-	set := in.sets[second+"/kube"]
-	in.pod(set, set.Spec.Template.Labels, true)
-	replicasOfSecond := func() int32 { return *in.controlPlane(second).Spec.ControlPlane.Deployment.Replicas }
-
-	in.create(newJob("all"))
-	in.setOptions("all", map[string]any{"method": "Live", "safetySnapshot": false})
-	in.run("all", func(job *backupsv1alpha1.RestoreJob) bool {
-		return strings.Contains(job.Status.Message, "Kamaji has not scaled")
-	})
-	require.EqualValues(t, 1, replicasOfSecond())
-
-	in.scaleDeployment(0)
-	in.run("all", func(*backupsv1alpha1.RestoreJob) bool { return replicasOfSecond() == 0 })
-	require.Len(t, in.apiServers(), 2, "the second does not wait until the Pods of the first are gone")
-}
-
 func TestAPolicyThatExemptsAPIServersByNameAdmitsTheirDryRun(t *testing.T) {
 	t.Parallel()
 	in := newServingIncident(t)
@@ -304,5 +245,5 @@ func TestAPolicyThatExemptsAPIServersByNameAdmitsTheirDryRun(t *testing.T) {
 	rule.Enforce(t, in.admin, in.controlPlaneNS)
 
 	in.start(noSafety)
-	in.requireWaitFor("Kamaji has not scaled")
+	in.requireWaitFor("still running or terminating")
 }

@@ -210,11 +210,11 @@ func liveCases() []decideCase {
 		{
 			name:     "the control plane is running",
 			observed: with(readyToWrite(), running),
-			rule:     "ScaleDown", verb: statemachine.Do, action: actionScaleDown,
+			rule:     "Pause", verb: statemachine.Do, action: actionPause,
 		},
 		{
 			name:     "scaled up by another client",
-			observed: with(writing(), running),
+			observed: with(writing(), func(s *state.Observed) { s.Live.ControlPlanes[0].Deployed = 2 }),
 			rule:     "ScaleDown", verb: statemachine.Do, action: actionScaleDown,
 		},
 		{
@@ -388,7 +388,7 @@ func liveCases() []decideCase {
 			rule: "AwaitHalfRestored", verb: statemachine.Wait,
 		},
 		{
-			name: "the Deployment is at zero",
+			name: "the pause was lifted",
 			observed: with(readyToWrite(), func(s *state.Observed) {
 				s.Live.ControlPlanes[0].Paused = false
 				s.Live.ControlPlanes[0].OwnPause = false

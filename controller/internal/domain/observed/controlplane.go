@@ -60,39 +60,28 @@ func (p ControlPlane) Stopped() bool {
 	return atZero && staysAtZero
 }
 
-// NeedsScaleDown reports whether a step is needed to stop the API servers. Either the replicas must be set to zero, or
-// our pause must be lifted so that Kamaji scales the Deployment down again.
-func (p ControlPlane) NeedsScaleDown() bool {
-	mustSetReplicas := p.WantsServers && !p.Paused
-	mustLiftPause := p.OwnPause && p.Deployed > 0
-	return mustSetReplicas || mustLiftPause
-}
+// NeedsPause reports that Kamaji would undo a scale-down of the Deployment.
+func (p ControlPlane) NeedsPause() bool { return !p.Paused }
 
-// NeedsPause reports that Kamaji has scaled the Deployment to zero and could scale it up again.
-func (p ControlPlane) NeedsPause() bool { return !p.Paused && !p.WantsServers && p.Deployed == 0 }
+// NeedsScaleDown reports that the Deployment has replicas under our pause. That can recur, because a reconcile of Kamaji
+// that began before the pause may scale it back up.
+func (p ControlPlane) NeedsScaleDown() bool { return p.OwnPause && p.Deployed > 0 }
 
 // Starting reports whether the control plane was scaled up and none of its API servers is ready yet.
 func (p ControlPlane) Starting() bool { return p.WantsServers && !p.Paused && p.Ready == 0 }
 
-// usualScaleDownTime is how long Kamaji may take to scale a Deployment down before that suggests a problem.
-const usualScaleDownTime = 30 * time.Second
-
-// WhyNotStopped explains why the control plane is not stopped yet, a while after its scale-down began.
-func (p ControlPlane) WhyNotStopped(waited time.Duration) string {
+// WhyNotStopped explains why the control plane is not stopped yet.
+func (p ControlPlane) WhyNotStopped() string {
 	switch {
 	case p.Blocked != "":
 		return p.Blocked
-	case p.ScaledBy != "" && p.NeedsScaleDown():
+	case p.ScaledBy != "" && !p.Paused:
 		return fmt.Sprintf("field manager %q sets the replicas of TenantControlPlane %s back; suspend it",
 			p.ScaledBy, p.Name)
-	case !p.Paused && p.Deployed == 0 && p.Servers == 0:
+	case !p.Paused:
 		return fmt.Sprintf("TenantControlPlane %s is not paused yet", p.Name)
-	case p.Deployed > 0 && waited < usualScaleDownTime:
-		return fmt.Sprintf("Kamaji has not scaled Deployment %s to zero yet", p.Name)
 	case p.Deployed > 0:
-		return fmt.Sprintf("Kamaji has not scaled Deployment %s to zero; "+
-			"check that it runs, that the DataStore is ready, that no other control plane keeps it busy, "+
-			"and that no admission policy refuses the update", p.Name)
+		return fmt.Sprintf("Deployment %s is not scaled to zero yet", p.Name)
 	case p.ScaleDownPending && p.Servers == 0:
 		return fmt.Sprintf("kube-controller-manager has not confirmed that Deployment %s is at zero", p.Name)
 	}

@@ -29,7 +29,7 @@ func (s Scaler) observePods(ctx context.Context, p *ControlPlane) error {
 		p.template = &deployment.Spec.Template
 		p.Observed.Failure = creationFailure(deployment)
 	}
-	p.Observed.Blocked = ignoredByKamaji(p)
+	p.Observed.Blocked = whyNotScalable(p)
 
 	finder := Finder{Reader: s.Reader}
 	servers, err := finder.APIServers(ctx, p.object.GetNamespace(), p.object.GetName(), p.object.GetUID())
@@ -102,18 +102,16 @@ func startupTime(pod *corev1.Pod) time.Duration {
 	return 0
 }
 
-// ignoredByKamaji returns why Kamaji would not scale a running Deployment down, or "".
-func ignoredByKamaji(p *ControlPlane) string {
+// whyNotScalable returns why a running Deployment must be left alone, or "".
+func whyNotScalable(p *ControlPlane) string {
 	switch {
 	case p.Observed.Deployed == 0:
 		return ""
 	case p.object.GetDeletionTimestamp() != nil:
-		return fmt.Sprintf("TenantControlPlane %s is being deleted, so Kamaji does not scale it down. Wait "+
-			"until it is gone", p.Observed.Name)
+		return fmt.Sprintf("TenantControlPlane %s is being deleted. Wait until it is gone", p.Observed.Name)
 	case p.Observed.Paused && !p.Observed.OwnPause:
-		return fmt.Sprintf("TenantControlPlane %s has the annotation %s, so Kamaji does not scale it down. "+
-			"Remove the annotation",
-			p.Observed.Name, kamajiPaused)
+		return fmt.Sprintf("TenantControlPlane %s has the annotation %s from another client, so it is not scaled. "+
+			"Remove the annotation", p.Observed.Name, kamajiPaused)
 	}
 	return ""
 }

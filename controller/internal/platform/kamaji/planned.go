@@ -43,10 +43,7 @@ func (s Scaler) PlannedPatches(p *ControlPlane) []PlannedPatch {
 		add(p.owner, s.ownerPauseAnnotations(), nil)
 		add(p.owner, unchanged, nil)
 	}
-	if p.Observed.NeedsScaleDown() {
-		add(p.object, s.scaleDownAnnotations(p), replicasPatch(int64(0)))
-	}
-	if !p.Observed.Paused {
+	if p.Observed.NeedsPause() {
 		add(p.object, s.pauseAnnotations(p), replicasPatch(int64(0)))
 		add(p.object, unchanged, nil)
 	}
@@ -59,7 +56,7 @@ func (p *ControlPlane) ObjectsToStop() []*unstructured.Unstructured {
 	if p.Observed.OwnerActive() {
 		objects = append(objects, p.owner)
 	}
-	if p.Observed.NeedsScaleDown() || !p.Observed.Paused {
+	if p.Observed.NeedsPause() {
 		objects = append(objects, p.object)
 	}
 	return objects

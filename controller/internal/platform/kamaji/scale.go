@@ -37,6 +37,8 @@ const (
 	ownPause     = "cozy-etcd.io"
 	// replicasUnset is stored in place of the previous replicas if the field was not set.
 	replicasUnset = "absent"
+	// defaultReplicas is what Kamaji runs if the field is not set.
+	defaultReplicas = 2
 )
 
 // replicasPath is the path of the replicas in a TenantControlPlane.
@@ -44,6 +46,9 @@ var replicasPath = []string{"spec", "controlPlane", "deployment", "replicas"}
 
 // Scaler scales control planes to zero and back up on behalf of one job. Annotations on the objects name the job and
 // the previous replicas, so scaling up needs no checkpoint.
+//
+// It pauses Kamaji, and scales the Deployment itself. Kamaji writes the replicas into the arguments of Konnectivity, so
+// if it saw them at zero, the API servers would start twice: from the old Pod template, and then from a new one.
 type Scaler struct {
 	Client client.Client
 	Reader deps.Uncached
@@ -55,9 +60,6 @@ type Scaler struct {
 	// Part describes the objects that a partial restore selects, and is empty for a full restore. A partial restore
 	// completes a half-restored control plane only if the unfinished job had the same Part.
 	Part string
-	// CanReplace reports whether a dry run has shown that a control plane would get a new API server. Only then are its
-	// Pods deleted ahead of the scale-down. If it is nil, they never are.
-	CanReplace func(context.Context, *ControlPlane) bool
 }
 
 // HalfRestoredPart returns the Part from a value of the annotation half-restored. The value is a job's UID, optionally
@@ -204,43 +206,19 @@ func (s Scaler) Stop(ctx context.Context, p *ControlPlane) error {
 	switch {
 	case p.Observed.OwnerActive():
 		return s.PauseOwner(ctx, p)
-	case p.Observed.NeedsScaleDown():
-		return s.ScaleToZero(ctx, p)
 	case p.Observed.NeedsPause():
 		return s.Pause(ctx, p)
+	case p.Observed.NeedsScaleDown():
+		return s.ScaleToZero(ctx, p)
 	}
 	s.ShortenGracePeriods(ctx, p)
 	return nil
 }
 
-// ScaleToZero sets the replicas to 0 and saves their previous value. It lifts our pause, under which Kamaji would not
-// scale down. It may also delete the Pods, to which the ReplicaSet would give their full grace period.
-func (s Scaler) ScaleToZero(ctx context.Context, p *ControlPlane) error {
-	annotations := s.scaleDownAnnotations(p)
-	deletesPods := s.shouldDeletePods(ctx, p)
-
-	// The patch comes first. A deletion makes Kamaji update the status, with which the patch would conflict.
-	err := s.patchAndLog(ctx, actionlog.ScaleDown, "scaled %s to zero", p.object, annotations, replicasPatch(int64(0)))
-	if err == nil && deletesPods {
-		s.deletePods(ctx, p, waitsForWatches)
-	}
-	return err
-}
-
-func (s Scaler) scaleDownAnnotations(p *ControlPlane) map[string]any {
-	annotations := s.claim(p)
-	if p.Observed.OwnPause {
-		annotations[kamajiPaused] = nil
-	}
-	return annotations
-}
-
-// Pause keeps Kamaji from scaling the Deployment up when another party sets the replicas back. The pause does not keep
-// the Deployment's Pods from terminating.
+// Pause keeps Kamaji from scaling the Deployment. It also saves the replicas and sets them to 0, so that the control
+// plane stays stopped if another party lifts the pause.
 func (s Scaler) Pause(ctx context.Context, p *ControlPlane) error {
-	// This cannot wait for the patch, which often conflicts with Kamaji's status updates.
-	s.ShortenGracePeriods(ctx, p)
-	return s.patchAndLog(ctx, actionlog.Suspend, "paused %s", p.object, s.pauseAnnotations(p), nil)
+	return s.patchAndLog(ctx, actionlog.Suspend, "paused %s", p.object, s.pauseAnnotations(p), replicasPatch(int64(0)))
 }
 
 func (s Scaler) pauseAnnotations(p *ControlPlane) map[string]any {
@@ -277,21 +255,34 @@ func (s Scaler) MarkHalfRestored(ctx context.Context, p *ControlPlane) error {
 	if s.Part != "" && !p.Observed.HalfRestored {
 		value += " " + s.Part
 	}
-	return s.patch(ctx, p.object, map[string]any{backupsv1alpha1.AnnotationHalfRestored: value}, nil)
+	var spec map[string]any
+	// If the replicas were set back, only the pause would keep the control plane stopped.
+	if previousAreSaved := p.ScaledDownFor() != ""; previousAreSaved {
+		spec = replicasPatch(int64(0))
+	}
+	return s.patch(ctx, p.object, map[string]any{backupsv1alpha1.AnnotationHalfRestored: value}, spec)
 }
 
 // ScaleUp restores the previous replicas and lifts our pause. If the replicas were changed in the meantime, they are
 // kept. A control plane that a restore of Cozystack's has stopped too stays at zero, until its owner sets the replicas.
 func (s Scaler) ScaleUp(ctx context.Context, p *ControlPlane) error {
 	var spec map[string]any
+	replicas, isSet, _ := unstructured.NestedInt64(p.object.Object, replicasPath...)
 	keptStopped := p.owner != nil && StoppedByCozystack(p.owner)
 	if !p.Observed.WantsServers && p.ScaledDownFor() != "" && !keptStopped {
 		before, err := strconv.ParseInt(p.object.GetAnnotations()[backupsv1alpha1.AnnotationReplicasBefore], 10, 64)
-		if err != nil {
+		replicas, isSet = before, err == nil
+		spec = replicasPatch(before)
+		if !isSet {
 			spec = replicasPatch(nil) // The saved value is replicasUnset, or invalid: remove the field.
-		} else {
-			spec = replicasPatch(before)
 		}
+	}
+	if !isSet {
+		replicas = defaultReplicas
+	}
+	// The Deployment comes first, because the patch below removes the record of what is left to do.
+	if !keptStopped {
+		s.startAPIServers(ctx, p, replicas)
 	}
 
 	annotations := map[string]any{

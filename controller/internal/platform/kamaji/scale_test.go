@@ -53,12 +53,13 @@ func TestScaleUpRestoresThePreviousReplicas(t *testing.T) {
 
 			stale := current()
 			require.NoError(t, s.PauseOwner(ctx, current()))
-			require.NoError(t, s.ScaleToZero(ctx, current()))
+			require.NoError(t, s.Pause(ctx, current()))
 			scaledDown := current().Observed
 			require.Equal(t, observed.ControlPlane{
 				Name: "a/kube", Owner: running.Owner, OwnerSuspended: true, OwnerSuspendedByJob: true, ScaledDownByJob: true,
+				Paused: true, OwnPause: true,
 			}, scaledDown)
-			require.Error(t, s.ScaleToZero(ctx, stale), "a stale object is not patched")
+			require.Error(t, s.Pause(ctx, stale), "a stale object is not patched")
 			other, err := Scaler{Client: c, Reader: deps.Uncached{Reader: c}, Job: "another"}.Get(ctx, "a/kube")
 			require.NoError(t, err)
 			require.False(t, other.Observed.ScaledDownByJob || other.Observed.OwnerSuspendedByJob)
@@ -67,7 +68,7 @@ func TestScaleUpRestoresThePreviousReplicas(t *testing.T) {
 			u := current().object
 			require.NoError(t, unstructured.SetNestedField(u.Object, int64(7), "spec", "controlPlane", "deployment", "replicas"))
 			require.NoError(t, c.Update(ctx, u))
-			require.NoError(t, s.ScaleToZero(ctx, current()))
+			require.NoError(t, s.Pause(ctx, current()))
 			require.NoError(t, s.ScaleUp(ctx, current()))
 			require.NoError(t, s.ResumeOwner(ctx, current()))
 			require.Equal(t, running, current().Observed)
@@ -75,7 +76,7 @@ func TestScaleUpRestoresThePreviousReplicas(t *testing.T) {
 			require.Equal(t, []any{replicas, replicas != nil}, []any{now, set})
 			require.Empty(t, current().object.GetAnnotations())
 			require.Equal(t, []string{
-				"Suspend KamajiControlPlane a/kube", "ScaleDown TenantControlPlane a/kube", "ScaleDown TenantControlPlane a/kube",
+				"Suspend KamajiControlPlane a/kube", "Suspend TenantControlPlane a/kube", "Suspend TenantControlPlane a/kube",
 				"ScaleUp TenantControlPlane a/kube", "Resume KamajiControlPlane a/kube",
 			}, logged.Actions, "the patch that failed is not logged")
 		})
@@ -101,11 +102,11 @@ func TestReplicasAreAConflictOnlyWhileTheOwnerIsPaused(t *testing.T) {
 	}
 
 	require.NoError(t, s.PauseOwner(ctx, current()))
-	require.NoError(t, s.ScaleToZero(ctx, current()))
+	require.NoError(t, s.Pause(ctx, current()))
 	setReplicas()
 	require.NotEmpty(t, current().Observed.ScaledBy)
 
-	require.NoError(t, s.ScaleToZero(ctx, current()))
+	require.NoError(t, s.Pause(ctx, current()))
 	require.NoError(t, s.ResumeOwner(ctx, current()))
 	setReplicas()
 	require.Empty(t, current().Observed.ScaledBy)
@@ -151,7 +152,7 @@ func TestWhichRestoreCompletesAHalfRestoredControlPlane(t *testing.T) {
 		get := func(s Scaler) *ControlPlane { p, err := s.Get(ctx, "a/kube"); require.NoError(t, err); return p }
 		for _, part := range c.unfinished {
 			failed := Scaler{Client: k, Reader: deps.Uncached{Reader: k}, Job: "failed", Part: part}
-			require.NoError(t, failed.ScaleToZero(ctx, get(failed)))
+			require.NoError(t, failed.Pause(ctx, get(failed)))
 			require.NoError(t, failed.MarkHalfRestored(ctx, get(failed)))
 		}
 		s := Scaler{Client: k, Reader: deps.Uncached{Reader: k}, Job: "job", Part: c.part, RestoredAll: true}

@@ -26,7 +26,7 @@ import (
 type Checks struct {
 	Reader deps.Uncached
 	// Writer makes the dry runs. Without it, only ResourceQuotas and LimitRanges are checked.
-	Writer client.Writer
+	Writer client.Client
 	// Images, if set, returns the images that the operator uses. Otherwise they are taken from running members.
 	Images func(context.Context) (etcdoperator.Images, error)
 	// Warn, if set, is called for a dry run that is skipped because the controller lacks its RBAC permission.

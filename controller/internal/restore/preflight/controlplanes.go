@@ -4,6 +4,7 @@ import (
 	"context"
 
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -39,31 +40,37 @@ func (c *Checks) CheckScaling(ctx context.Context, scaler kamaji.Scaler, control
 						"Exempt the controller's ServiceAccount from it", controlPlane.Observed.Name)
 			}
 		}
+		if err := c.tryScaleDown(ctx, controlPlane); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+// tryScaleDown scales a control plane's Deployment to zero in a dry run. The way back needs none, because Kamaji takes
+// it if the controller cannot.
+func (c *Checks) tryScaleDown(ctx context.Context, controlPlane *kamaji.ControlPlane) error {
+	if c.Writer == nil || controlPlane.Observed.Deployed == 0 {
+		return nil
+	}
+	write := plannedWrite{
+		subject: "the scale-down of Deployment " + controlPlane.Observed.Name,
+		reason:  backupsv1alpha1.ReasonSleepRefused,
+		remedy:  ownWriteRemedy,
+	}
+	return c.judge(write, client.IgnoreNotFound(controlPlane.ScaleDeployment(ctx, c.Writer, 0, client.DryRunAll)))
 }
 
 // CheckAPIServer checks that a control plane would get a new API server once its current ones are gone. A control plane
 // without API servers passes, because it has nothing to lose.
 func (c *Checks) CheckAPIServer(ctx context.Context, controlPlane *kamaji.ControlPlane) error {
-	_, err := c.tryAPIServer(ctx, controlPlane)
-	return err
-}
-
-// CanReplaceAPIServer is stricter than CheckAPIServer: it is false if the dry run was skipped.
-func (c *Checks) CanReplaceAPIServer(ctx context.Context, controlPlane *kamaji.ControlPlane) bool {
-	outcome, err := c.tryAPIServer(ctx, controlPlane)
-	return err == nil && outcome != untried
-}
-
-func (c *Checks) tryAPIServer(ctx context.Context, controlPlane *kamaji.ControlPlane) (dryRunOutcome, error) {
 	next := controlPlane.NextAPIServer()
 	if c.Writer == nil || next == nil {
-		return untried, nil
+		return nil
 	}
 	// A policy may select Pods by the start of their names. Kubernetes generates no suffix with a vowel.
 	next.Name = next.OwnerReferences[0].Name + "-trial"
-	verdicts, err := c.checkAdmission(ctx, plannedChange{
+	_, err := c.checkAdmission(ctx, plannedChange{
 		namespace: next.Namespace,
 		subject:   "a new API server of TenantControlPlane " + controlPlane.Observed.Name,
 		reason:    backupsv1alpha1.ReasonSleepRefused,
@@ -72,8 +79,5 @@ func (c *Checks) tryAPIServer(ctx context.Context, controlPlane *kamaji.ControlP
 			successors: Objects{Pods: []corev1.Pod{*next}},
 		}},
 	})
-	if err != nil {
-		return untried, err
-	}
-	return verdicts[0].outcome, nil
+	return err
 }

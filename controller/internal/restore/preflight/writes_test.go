@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
@@ -57,6 +59,33 @@ func TestAMutationThatKeepsTheReplicasRefusesAScaleDown(t *testing.T) {
 
 	err = checks.CheckScaleDown(t.Context(), scaler, []*kamaji.ControlPlane{controlPlane})
 	require.ErrorContains(t, err, "would keep TenantControlPlane a/kube from scaling to zero")
+}
+
+func TestADeploymentThatCannotBeScaledRefusesAScaleDown(t *testing.T) {
+	object := &kamajiv1alpha1.TenantControlPlane{Namespace: "a", Name: "kube", UID: "uid"}
+	deployment := &appsv1.Deployment{Namespace: "a", Name: "kube", Spec: appsv1.DeploymentSpec{Replicas: new(int32(2))}}
+	deployment.OwnerReferences = []metav1.OwnerReference{
+		*metav1.NewControllerRef(object, kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane")),
+	}
+	deployment.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"kamaji.clastix.io/name": "kube"}}
+	server := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(object, deployment).Build()
+	scaler := kamaji.Scaler{Reader: deps.Uncached{Reader: server}, Job: "job"}
+	controlPlane, err := scaler.Get(t.Context(), "a/kube")
+	require.NoError(t, err)
+
+	for message, response := range map[string]error{
+		"would refuse the scale-down of Deployment a/kube": apierrors.NewForbidden(appsv1.Resource("deployments"), "", errors.New("denied")),
+		"keeps Deployment a/kube from scaling to zero":     nil,
+	} {
+		admit := func(ctx context.Context, c client.Client, _ string, o client.Object, _ client.Patch, _ ...client.SubResourcePatchOption) error {
+			require.NoError(t, c.Get(ctx, client.ObjectKeyFromObject(o), o))
+			return response
+		}
+		checks := &Checks{Writer: interceptor.NewClient(server, interceptor.Funcs{SubResourcePatch: admit})}
+		err = checks.CheckScaling(t.Context(), scaler, []*kamaji.ControlPlane{controlPlane})
+		require.ErrorContains(t, err, message)
+		require.Equal(t, fault.Terminal, fault.ClassOf(err))
+	}
 }
 
 func TestAMemberThatHasLostItsClaimIsNotPromisedAStart(t *testing.T) {

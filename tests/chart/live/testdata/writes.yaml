@@ -99,6 +99,29 @@
     - {patch: {spec: {controlPlane: {service: {serviceType: NodePort}}}}, refused: spec.controlPlane.service}
     - {patch: {spec: {controlPlane: {deployment: {serviceAccountName: a}}}}, refused: deployment.serviceAccountName}
 
+- name: the Deployment of a control plane
+  object:
+    apiVersion: apps/v1
+    kind: Deployment
+    metadata: {namespace: tenant, name: shop}
+    spec: &apiServers
+      selector: {matchLabels: {kamaji.clastix.io/name: shop}}
+      template:
+        metadata: {labels: {kamaji.clastix.io/name: shop}}
+        spec: {containers: [{name: kube-apiserver, image: kube-apiserver}]}
+  writes:
+    - scale: {replicas: 0}
+    - scale: {replicas: 2}
+
+- name: another Deployment
+  object:
+    apiVersion: apps/v1
+    kind: Deployment
+    metadata: {namespace: tenant, name: shop-autoscaler}
+    spec: *apiServers
+  writes:
+    - {scale: {replicas: 0}, refused: not one that cozy-etcd writes}
+
 - name: KamajiControlPlane
   object:
     apiVersion: controlplane.cluster.x-k8s.io/v1alpha1

@@ -12,11 +12,7 @@ import (
 
 // Scaler returns a scaler that scales control planes down and up on behalf of the request.
 func (h *Context) Scaler() kamaji.Scaler {
-	return kamaji.Scaler{Client: h.Client, Reader: h.Uncached, Job: h.Request.UID, CanReplace: h.canReplaceAPIServer}
-}
-
-func (h *Context) canReplaceAPIServer(ctx context.Context, controlPlane *kamaji.ControlPlane) bool {
-	return h.Cluster != nil && h.Preflight.For(h.Cluster.Annotations).CanReplaceAPIServer(ctx, controlPlane)
+	return kamaji.Scaler{Client: h.Client, Reader: h.Uncached, Job: h.Request.UID}
 }
 
 // LoadControlPlanes reads the control planes that store their data in this etcd, and sets h.ControlPlanes. If some

@@ -25,8 +25,8 @@ const (
 )
 
 // ScaleDownRules stop the control planes of a live restore. They run after all slow steps. A control plane is stopped
-// in three steps. First the KamajiControlPlane that owns it is paused. Then it is scaled to zero. Last, Kamaji's
-// reconciliation of it is paused.
+// in three steps. First the KamajiControlPlane that owns it is paused. Then Kamaji's reconciliation of it is
+// paused. Last, its Deployment is scaled to zero.
 var ScaleDownRules = []steps.Rule{
 	{
 		Name: "BeginScaleDown",
@@ -39,8 +39,8 @@ var ScaleDownRules = []steps.Rule{
 		},
 	},
 	{Name: "PauseOwner", When: steps.AnyControlPlane(observed.ControlPlane.OwnerActive), Then: decidePauseOwner},
-	{Name: "ScaleDown", When: steps.AnySelected(isNextToScaleDown), Then: decideScaleDown},
 	{Name: "Pause", When: steps.AnyControlPlane(observed.ControlPlane.NeedsPause), Then: decidePause},
+	{Name: "ScaleDown", When: steps.AnyControlPlane(observed.ControlPlane.NeedsScaleDown), Then: decideScaleDown},
 	{
 		Name: "AwaitScaleDown",
 		When: func(s state.Observed) bool { return !steps.AllStopped(s) },
@@ -117,29 +117,8 @@ func decidePauseOwner(s state.Observed) steps.Decision {
 		"pausing the KamajiControlPlane of %s", s.Checkpoint.Subject())
 }
 
-// maxStoppedInTurn is the number of control planes up to which they are stopped one after the other. With more, the
-// turns would take longer than the grace period that they save.
-const maxStoppedInTurn = 5
-
-// isNextToScaleDown reports whether a control plane is to be scaled to zero now.
-//
-// By default, Kamaji reconciles one control plane at a time. While a control plane waits for that, its ReplicaSet starts
-// a replacement for the deleted API server, and a Pod that has started gets its full grace period. So a control plane
-// keeps serving until Kamaji is done with those before it.
-func isNextToScaleDown(s state.Observed, controlPlane observed.ControlPlane) bool {
-	all := s.Live.ControlPlanes
-	if !controlPlane.NeedsScaleDown() {
-		return false
-	}
-	if controlPlane.Servers == 0 || len(all) > maxStoppedInTurn {
-		return true
-	}
-	position := slices.IndexFunc(all, func(other observed.ControlPlane) bool { return other.Name == controlPlane.Name })
-	return !slices.ContainsFunc(all[:position], func(earlier observed.ControlPlane) bool { return !earlier.Paused })
-}
-
 func decideScaleDown(s state.Observed) steps.Decision {
-	scaleDown := steps.ForEachControlPlane(isNextToScaleDown, kamaji.Scaler.ScaleToZero)
+	scaleDown := steps.ForEachControlPlane(steps.Where(observed.ControlPlane.NeedsScaleDown), kamaji.Scaler.ScaleToZero)
 	return steps.WithStatus(steps.Do("ScaleDown", scaleDown, backupsv1alpha1.ReasonSleeping,
 		"scaling %s to zero%s", s.Checkpoint.Subject(), steps.ConflictNote(s)))
 }

@@ -23,9 +23,9 @@ var HalfRestoredRules = []steps.Rule{
 }
 
 // needsStop reports whether one of the three steps that stop a control plane is due: pausing the KamajiControlPlane
-// that owns it, scaling it to zero, or pausing Kamaji's reconciliation of it.
+// that owns it, pausing Kamaji's reconciliation of it, or scaling its Deployment to zero.
 func needsStop(controlPlane observed.ControlPlane) bool {
-	return controlPlane.OwnerActive() || controlPlane.NeedsScaleDown() || controlPlane.NeedsPause()
+	return controlPlane.OwnerActive() || controlPlane.NeedsPause() || controlPlane.NeedsScaleDown()
 }
 
 func anyControlPlaneRuns(s state.Observed) bool { return !steps.AllStopped(s) }

@@ -135,7 +135,7 @@ func AllStopped(s state.Observed) bool {
 func StopBlocker(s state.Observed) string {
 	for _, controlPlane := range s.Live.ControlPlanes {
 		if !controlPlane.Stopped() {
-			return controlPlane.WhyNotStopped(s.Now.Sub(s.Checkpoint.IntentAt(checkpoint.StepScaleDown)))
+			return controlPlane.WhyNotStopped()
 		}
 	}
 	return ""
@@ -238,7 +238,6 @@ func (rc *Context) scaler() kamaji.Scaler {
 		Job:         rc.Job.UID,
 		RestoredAll: rc.Checkpoint.Written != nil || Replaced(rc.Checkpoint),
 		Part:        rc.Checkpoint.Part(),
-		CanReplace:  rc.ClusterPreflight().CanReplaceAPIServer,
 	}
 }
 

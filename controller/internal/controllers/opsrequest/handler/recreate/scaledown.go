@@ -49,7 +49,7 @@ func scaleDown(ctx context.Context, h *handler.Context) error {
 		stopErrs = errors.Join(stopErrs, h.Scaler().Stop(ctx, controlPlane))
 		waiting = fault.Waitingf(opsv1alpha1.ReasonWaitingForSleep,
 			"waiting until the API servers of %s have stopped: %s",
-			controlPlane.Observed.Name, controlPlane.Observed.WhyNotStopped(h.Waited()))
+			controlPlane.Observed.Name, controlPlane.Observed.WhyNotStopped())
 	}
 
 	if stopErrs != nil {

@@ -57,8 +57,6 @@ func TestWhichControlPlanesAreScaledDownAndUp(t *testing.T) {
 			h.ControlPlanes = load()
 			require.Equal(t, c.scaledDown, h.ScaledDown())
 			if c.scaledDown {
-				require.ErrorContains(t, scaleDown(t.Context(), h), "a/kube have stopped", "not before Kamaji is paused")
-				h.ControlPlanes = load()
 				require.NoError(t, scaleDown(t.Context(), h))
 				require.True(t, h.ControlPlanes[0].Observed.Paused && h.ControlPlanes[1].Observed.Paused)
 				require.NoError(t, h.ScaleUp(t.Context()))
