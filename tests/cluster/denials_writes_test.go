@@ -78,6 +78,7 @@ var restoreWrites = []restoreWrite{
 	// Kamaji makes this write if it finds something to change after the pause.
 	{method: "Live", pair: "UPDATE deployments", late: true},
 	{method: "Live", pair: "UPDATE replicasets", waitsFor: `Pods of \S+ are still running|is at zero`, late: true},
+	{method: "Live", pair: "UPDATE services", late: true},
 	{method: "Live", pair: "CREATE pods"},
 	{method: "Live", pair: "DELETE pods", waitsFor: `Pods of \S+ are still running`},
 	{method: "Live", pair: "CREATE pods/binding", waitsFor: `an API server of \S+/kubernetes`, late: true},

@@ -14,6 +14,8 @@ tenantcontrolplanes:
 # The subresource scale of a control plane's Deployment.
 deployments:
   - spec.replicas
+services:
+  - spec.publishNotReadyAddresses
 kamajicontrolplanes:
   - metadata.annotations.cluster.x-k8s.io/paused
   - metadata.annotations.cozy-etcd.io/*

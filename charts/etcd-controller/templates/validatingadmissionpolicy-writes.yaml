@@ -23,6 +23,7 @@ spec:
     resourceRules:
       - {apiGroups: [""], apiVersions: ["*"], resources: [configmaps, secrets], operations: [CREATE, UPDATE, DELETE]}
       - {apiGroups: [""], apiVersions: ["*"], resources: [namespaces, persistentvolumes, persistentvolumeclaims, pods], operations: [UPDATE]}
+      - {apiGroups: [""], apiVersions: ["*"], resources: [services], operations: [UPDATE]}
       - {apiGroups: [apps], apiVersions: ["*"], resources: [deployments/scale], operations: [UPDATE]}
       - {apiGroups: [apps.cozystack.io], apiVersions: ["*"], resources: [kuberneteses], operations: [UPDATE]}
       - {apiGroups: [backups.cozystack.io], apiVersions: ["*"], resources: [backups, plans], operations: [CREATE, UPDATE, DELETE]}
@@ -146,6 +147,7 @@ spec:
         : variables.resource == 'persistentvolumeclaims' && !variables.isMemberClaim ? 'foreign'
         : variables.resource == 'persistentvolumes' && !variables.mayBeMemberVolume ? 'foreign'
         : variables.resource == 'deployments' && !variables.scalesAPIServers ? 'foreign'
+        : variables.resource == 'services' && !('TenantControlPlane' in variables.ownerKinds) ? 'foreign'
         : variables.resource == 'pods' && !variables.wasAPIServer ? 'foreign'
         : variables.resource
 

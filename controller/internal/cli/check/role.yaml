@@ -33,6 +33,7 @@ rules:
   resources:
   - namespaces
   - persistentvolumeclaims
+  - services
   verbs:
   - get
   - list
@@ -96,14 +97,6 @@ rules:
   verbs:
   - create
   - patch
-- apiGroups:
-  - ""
-  resources:
-  - services
-  verbs:
-  - get
-  - list
-  - watch
 - apiGroups:
   - admissionregistration.k8s.io
   resourceNames:

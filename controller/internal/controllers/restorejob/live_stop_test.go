@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
@@ -246,4 +247,20 @@ func TestAPolicyThatExemptsAPIServersByNameAdmitsTheirDryRun(t *testing.T) {
 
 	in.start(noSafety)
 	in.requireWaitFor("still running or terminating")
+}
+
+func TestAnEarlyRouteThatAKilledControllerLeftIsRemoved(t *testing.T) {
+	t.Parallel()
+	in := newIncident(t)
+	in.start(noSafety)
+	in.runUntilReason("r", backupsv1alpha1.ReasonWaking)
+
+	service := &corev1.Service{Namespace: in.controlPlaneNS, Name: "kube"}
+	service.Spec = corev1.ServiceSpec{ClusterIP: corev1.ClusterIPNone, PublishNotReadyAddresses: true}
+	require.NoError(t, controllerutil.SetControllerReference(in.controlPlane(in.controlPlaneNS), service, in.admin.Scheme()))
+	require.NoError(t, in.admin.Create(t.Context(), service, client.FieldOwner(backupsv1alpha1.RestoreFieldManager)))
+	in.succeed()
+
+	require.NoError(t, in.admin.Get(t.Context(), client.ObjectKeyFromObject(service), service))
+	require.False(t, service.Spec.PublishNotReadyAddresses)
 }

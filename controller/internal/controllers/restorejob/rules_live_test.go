@@ -448,6 +448,29 @@ func liveCases() []decideCase {
 			rule: "AwaitScaleUp", verb: statemachine.Wait,
 		},
 		{
+			name: "its API servers may serve before they are ready",
+			observed: with(writeFinished(), func(s *state.Observed) {
+				s.Live.ControlPlanes = []observed.ControlPlane{{Name: "a/kube", WantsServers: true, Routable: true, RoutedEarly: true}}
+			}),
+			rule: "AwaitScaleUp", verb: statemachine.Wait, action: "RouteEarly",
+		},
+		{
+			name: "the kubelet has caught up",
+			observed: with(writeFinished(), func(s *state.Observed) {
+				running(s)
+				s.Live.ControlPlanes[0].RoutedEarly = true
+			}),
+			rule: "EndEarlyRoute", verb: statemachine.Do, action: "EndEarlyRoute",
+		},
+		{
+			name: "the kubelet never finds one ready",
+			observed: with(writeFinished(), func(s *state.Observed) {
+				s.Live.ControlPlanes = []observed.ControlPlane{{Name: "a/kube", WantsServers: true, RoutedEarly: true}}
+				s.Now = late
+			}),
+			rule: "EndEarlyRoute", verb: statemachine.Do, action: "EndEarlyRoute",
+		},
+		{
 			name: "none is ready",
 			observed: with(writeFinished(), func(s *state.Observed) {
 				running(s)

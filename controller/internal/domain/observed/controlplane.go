@@ -33,6 +33,9 @@ type ControlPlane struct {
 	ScaleDownPending bool
 	// Paused reports that Kamaji does not reconcile it, and OwnPause that this controller set the annotation.
 	Paused, OwnPause bool
+	// RoutedEarly reports that this controller has routed its Service to Pods that the kubelet has not found ready yet,
+	// and Routable that it may do so. Both are observed only while a restore waits for the API servers.
+	RoutedEarly, Routable bool
 	// ScaledBy is the field manager that set the replicas back after this controller had scaled it to zero.
 	ScaledBy string
 	// Blocked explains why its API servers cannot be stopped, with the remedy.

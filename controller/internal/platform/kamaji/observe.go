@@ -8,7 +8,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
@@ -116,10 +115,9 @@ func whyNotScalable(p *ControlPlane) string {
 	return ""
 }
 
-// replicasManager returns the field manager that owns the replicas of a TenantControlPlane.
-func replicasManager(tcp *unstructured.Unstructured) string {
-	replicas := fieldpath.MakePathOrDie("spec", "controlPlane", "deployment", "replicas")
-	for _, entry := range tcp.GetManagedFields() {
+// managerOf returns the field manager that owns a field of an object.
+func managerOf(object metav1.Object, field fieldpath.Path) string {
+	for _, entry := range object.GetManagedFields() {
 		if entry.FieldsV1 == nil {
 			continue
 		}
@@ -127,7 +125,7 @@ func replicasManager(tcp *unstructured.Unstructured) string {
 		if err := fields.FromJSON(entry.FieldsV1.GetRawReader()); err != nil {
 			continue
 		}
-		if fields.Has(replicas) {
+		if fields.Has(field) {
 			return entry.Manager
 		}
 	}

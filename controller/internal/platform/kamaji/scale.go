@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
@@ -97,6 +98,8 @@ type ControlPlane struct {
 	template *corev1.PodTemplateSpec
 	// pods are the API servers that have not ended.
 	pods []*corev1.Pod
+	// service is nil, unless ObserveRoute has found it.
+	service *corev1.Service
 }
 
 // ScaledDownFor returns the UID of the job that scaled the control plane to zero, or "".
@@ -147,7 +150,7 @@ func (s Scaler) Get(ctx context.Context, name string) (*ControlPlane, error) {
 	stoppedByUs := p.ScaledDownFor() == s.Job || p.Observed.OwnPause
 	shouldBeAtZero := stoppedByUs && !p.Observed.OwnerActive()
 	if shouldBeAtZero && p.Observed.WantsServers {
-		p.Observed.ScaledBy = replicasManager(object)
+		p.Observed.ScaledBy = managerOf(object, fieldpath.MakePathOrDie("spec", "controlPlane", "deployment", "replicas"))
 	}
 	return p, s.observePods(ctx, p)
 }

@@ -122,6 +122,31 @@
   writes:
     - {scale: {replicas: 0}, refused: not one that cozy-etcd writes}
 
+- name: the Service of a control plane
+  object:
+    apiVersion: v1
+    kind: Service
+    metadata:
+      namespace: tenant
+      name: shop
+      ownerReferences: [{apiVersion: kamaji.clastix.io/v1alpha1, kind: TenantControlPlane, name: shop, uid: uid}]
+      finalizers: [example.com/outlives-its-owner]
+    spec: &apiServerService {selector: {kamaji.clastix.io/name: shop}, ports: [{name: kube-apiserver, port: 6443}]}
+  writes:
+    - patch: {spec: {publishNotReadyAddresses: true}}
+    - patch: {spec: {publishNotReadyAddresses: null}}
+    - {patch: {spec: {selector: {kamaji.clastix.io/name: other}}}, refused: spec.selector}
+    - {patch: {spec: {externalIPs: [192.0.2.1]}}, refused: spec.external}
+
+- name: another Service
+  object:
+    apiVersion: v1
+    kind: Service
+    metadata: {namespace: tenant, name: shop-metrics}
+    spec: *apiServerService
+  writes:
+    - {patch: {spec: {publishNotReadyAddresses: true}}, refused: not one that cozy-etcd writes}
+
 - name: KamajiControlPlane
   object:
     apiVersion: controlplane.cluster.x-k8s.io/v1alpha1

@@ -93,14 +93,8 @@ var DowntimeRules = []steps.Rule{
 				"recording how long %s was kept stopped", s.Checkpoint.Subject())
 		},
 	},
-	{
-		Name: "AwaitScaleUp",
-		When: awaitsScaleUp,
-		Then: func(s state.Observed) steps.Decision {
-			return steps.Decide.Wait(steps.RecheckPods, backupsv1alpha1.ReasonWaking,
-				"waiting until an API server of %s is ready", steps.JoinNames(steps.StartingControlPlanes(s)))
-		},
-	},
+	{Name: "EndEarlyRoute", When: steps.AnySelected(earlyRouteIsOver), Then: decideEndEarlyRoute},
+	{Name: "AwaitScaleUp", When: awaitsScaleUp, Then: decideAwaitScaleUp},
 	{
 		Name: "RecordDowntime",
 		When: downtimeUnrecorded,

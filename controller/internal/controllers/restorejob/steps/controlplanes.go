@@ -65,7 +65,7 @@ func DecideAwaitScaleDown(s state.Observed) Decision {
 
 func (rc *Context) shortenGracePeriods(ctx context.Context) error {
 	for _, controlPlane := range rc.ControlPlanes {
-		rc.scaler().ShortenGracePeriods(ctx, controlPlane)
+		rc.Scaler().ShortenGracePeriods(ctx, controlPlane)
 	}
 	return nil
 }
@@ -229,9 +229,9 @@ func (rc *Context) reportUnreadyControlPlane(ctx context.Context) error {
 	return reportResult(nil).Do(rc, ctx)
 }
 
-// scaler returns the Scaler of this restore. After a complete restore, the Scaler also scales up the control planes
+// Scaler returns the Scaler of this restore. After a complete restore, the Scaler also scales up the control planes
 // that another restore left stopped.
-func (rc *Context) scaler() kamaji.Scaler {
+func (rc *Context) Scaler() kamaji.Scaler {
 	return kamaji.Scaler{
 		Client:      rc.Client,
 		Reader:      rc.Uncached,
@@ -262,7 +262,7 @@ func ForEachControlPlane(
 		var errs error
 		for _, controlPlane := range rc.ControlPlanes {
 			if selects(rc.State, controlPlane.Observed) {
-				errs = errors.Join(errs, change(rc.scaler(), ctx, controlPlane))
+				errs = errors.Join(errs, change(rc.Scaler(), ctx, controlPlane))
 			}
 		}
 		return errs

@@ -62,8 +62,12 @@ func ObserveControlPlanes(ctx context.Context, rc *Context) error {
 func (rc *Context) readControlPlanes(ctx context.Context, names []string) ([]*kamaji.ControlPlane, error) {
 	controlPlanes := make([]*kamaji.ControlPlane, len(names))
 	errs := make([]error, len(names))
+	awaitsAPIServers := state.Decided(rc.State) && WasScaledDown(rc.State)
 	members.InParallel(len(names), func(i int) {
-		controlPlanes[i], errs[i] = rc.scaler().Get(ctx, names[i])
+		controlPlanes[i], errs[i] = rc.Scaler().Get(ctx, names[i])
+		if awaitsAPIServers && errs[i] == nil && controlPlanes[i] != nil && !controlPlanes[i].Observed.OwnPause {
+			errs[i] = rc.Scaler().ObserveRoute(ctx, controlPlanes[i])
+		}
 	})
 	return controlPlanes, errors.Join(errs...)
 }

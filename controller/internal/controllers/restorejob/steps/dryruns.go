@@ -41,10 +41,10 @@ func (rc *Context) CheckScaleDown(ctx context.Context) error {
 	checks := rc.ClusterPreflight()
 	if !rc.Checkpoint.Live() {
 		// Replace stops only control planes that then stay stopped. The checks of a recreation cover the EtcdCluster.
-		return checks.CheckScaling(ctx, rc.scaler(), rc.ControlPlanes)
+		return checks.CheckScaling(ctx, rc.Scaler(), rc.ControlPlanes)
 	}
 
-	if err := checks.CheckScaleDown(ctx, rc.scaler(), rc.ControlPlanes); err != nil {
+	if err := checks.CheckScaleDown(ctx, rc.Scaler(), rc.ControlPlanes); err != nil {
 		return err
 	}
 	return checks.CheckHistory(ctx, rc.Cluster)
@@ -52,7 +52,7 @@ func (rc *Context) CheckScaleDown(ctx context.Context) error {
 
 // CheckAPIServer checks that a control plane would get a new API server. name is its namespace/name.
 func (rc *Context) CheckAPIServer(ctx context.Context, name string) error {
-	controlPlane, err := rc.scaler().Get(ctx, name)
+	controlPlane, err := rc.Scaler().Get(ctx, name)
 	if err != nil || controlPlane == nil {
 		return err
 	}
