@@ -72,7 +72,7 @@ func NewAPI(config *rest.Config, token string, j *Journal) (*API, error) {
 	a.server, a.URL, err = serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		markDryRunDeletion(r)
 		switch {
-		case !isWrite(r):
+		case !a.isJournaled(r):
 			a.callHook(&a.reads, r)
 		case a.conflicts(r):
 			w.WriteHeader(http.StatusConflict)
@@ -173,7 +173,7 @@ func (a *API) onResponse(r *http.Response) error {
 	if lag > 0 && r.Request.URL.Query().Get("watch") != "" {
 		r.Body = delay(r.Body, lag)
 	}
-	if !isWrite(r.Request) || r.StatusCode >= 300 {
+	if !a.isJournaled(r.Request) || r.StatusCode >= 300 {
 		return nil
 	}
 	a.callHook(&a.after, r.Request)
@@ -194,6 +194,8 @@ func markDryRunDeletion(r *http.Request) {
 		r.URL.RawQuery = "dryRun=All"
 	}
 }
+
+func (a *API) isJournaled(r *http.Request) bool { return isWrite(r) && !a.journal.ignores(r.URL.Path) }
 
 func isWrite(r *http.Request) bool {
 	switch r.Method {

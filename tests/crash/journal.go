@@ -4,6 +4,7 @@ package crash
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 
@@ -43,6 +44,8 @@ type Journal struct {
 	kill   func()
 	done   bool
 	hooks  map[string]func()
+	// finished has the namespaces of earlier runs.
+	finished []string
 }
 
 // Arm clears the journal and sets the one write to disturb; the zero Point disturbs none. The modes that kill call kill.
@@ -62,6 +65,23 @@ func (j *Journal) On(prefix string, f func()) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.hooks = map[string]func(){prefix: f}
+}
+
+// Finish ignores all further writes to the Backups of a namespace. They outlive its run, and the controller of a later run updates them
+// at any time if their strategy or its Secret has changed.
+func (j *Journal) Finish(namespace string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.finished = append(j.finished, namespace)
+}
+
+// ignores reports whether a path is that of a Backup of a finished run.
+func (j *Journal) ignores(path string) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.ContainsFunc(j.finished, func(namespace string) bool {
+		return strings.Contains(path, "/namespaces/"+namespace+"/backups/")
+	})
 }
 
 // Writes lists the writes since Arm.

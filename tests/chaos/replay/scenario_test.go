@@ -103,6 +103,7 @@ func (p *platform) run(t *testing.T, d scenario, how disturbance, want []string)
 	}
 	tenant, err := p.InstallTenant(ctx, fmt.Sprintf("crash-%s-%03d", d.name, p.runs), time.Hour, d.values)
 	require.NoError(t, err)
+	defer p.journal.Finish(tenant.Namespace)
 	defer func() { require.NoError(t, tenant.Uninstall(context.WithoutCancel(ctx))) }()
 	s := &session{t: t, journal: p.journal, api: api, tenant: tenant, config: config, flags: d.flags}
 	s.start(ctx)
