@@ -106,7 +106,9 @@ func TestStore(t *testing.T) {
 	})
 
 	t.Run("the check of the identity downloads only the header", func(t *testing.T) {
-		isUnbounded := func(r *http.Request) bool { return r.Method == http.MethodGet && r.Header.Get("Range") != "bytes=0-4095" }
+		isUnbounded := func(r *http.Request) bool {
+			return r.Method == http.MethodGet && r.Header.Get("Range") != "bytes=0-4095"
+		}
 		defer proxy.Inject(envs3.Fault{Match: isUnbounded, Status: http.StatusForbidden})()
 		require.NoError(t, bucket.CheckIdentity(ctx, snapshot))
 	})
