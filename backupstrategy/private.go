@@ -205,7 +205,9 @@ func (t Trust) checkOwner(b *backupsv1alpha1.Backup, folder trustedDestination) 
 // CheckCopyOwner returns an error unless a mirror's copy may stand in for a trusted object. copyUID is the NamespaceUID
 // in the copy's manifest. It applies with every strategy, because a Backup chooses its own.
 func CheckCopyOwner(object S3Object, copyUID string, readNamespace func() (metav1.Object, error)) error {
-	if copyUID == object.Folder().NamespaceUID() && (object.Private || copyUID == "") {
+	sameFolder := copyUID == object.Folder().NamespaceUID()
+	ownerIsChecked := object.Private || copyUID == ""
+	if sameFolder && ownerIsChecked {
 		return nil
 	}
 	if copyUID == "" {

@@ -47,7 +47,7 @@ func (c *Checks) CheckScaling(ctx context.Context, scaler kamaji.Scaler, control
 	return nil
 }
 
-// tryScaleDown scales a control plane's Deployment to zero in a dry run. The way back needs none, because Kamaji takes
+// tryScaleDown scales a control plane's Deployment to zero in a dry run. The scale-up needs none, because Kamaji does
 // it if the controller cannot.
 func (c *Checks) tryScaleDown(ctx context.Context, controlPlane *kamaji.ControlPlane) error {
 	if c.Writer == nil || controlPlane.Observed.Deployed == 0 {

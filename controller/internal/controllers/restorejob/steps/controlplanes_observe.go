@@ -65,7 +65,8 @@ func (rc *Context) readControlPlanes(ctx context.Context, names []string) ([]*ka
 	awaitsAPIServers := state.Decided(rc.State) && WasScaledDown(rc.State)
 	members.InParallel(len(names), func(i int) {
 		controlPlanes[i], errs[i] = rc.Scaler().Get(ctx, names[i])
-		if awaitsAPIServers && errs[i] == nil && controlPlanes[i] != nil && !controlPlanes[i].Observed.OwnPause {
+		found := errs[i] == nil && controlPlanes[i] != nil
+		if awaitsAPIServers && found && !controlPlanes[i].Observed.OwnPause {
 			errs[i] = rc.Scaler().ObserveRoute(ctx, controlPlanes[i])
 		}
 	})
